@@ -10,6 +10,7 @@
 mod activity_execution;
 pub mod apply;
 mod batch;
+pub mod budget;
 pub mod check;
 mod command;
 pub mod cron;

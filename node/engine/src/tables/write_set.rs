@@ -2,6 +2,7 @@
 //! the mutation ends.
 
 use super::{Config, Due, DueKind, Key, Limits, Meta, Namespace, Record, Run, Tables, keys};
+use crate::budget::{Budget, MUTATION_STEPS};
 use crate::effect::Effect;
 use crate::id::{ExecutionKind, NamespaceNumber, Reservation, RunRef};
 use crate::reply::Fault;
@@ -57,6 +58,8 @@ pub struct WriteSet<'tables> {
     /// The older messages of Temporal that the engine version in force uses; `None` if it uses the
     /// program's newest.
     pub(crate) older_schema: Option<&'tables Schema>,
+    /// The work that this mutation may do.
+    pub budget: Budget,
     /// Cluster time of this mutation.
     pub now: Timestamp,
     /// Counters; written back by [`WriteSet::finish`].
@@ -116,6 +119,7 @@ impl<'tables> WriteSet<'tables> {
             reservations,
             over_limit: OverLimit::EndHere,
             older_schema: None,
+            budget: Budget::new(MUTATION_STEPS),
             now,
             meta,
             meta_before,

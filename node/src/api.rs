@@ -66,12 +66,11 @@ use steadfast_proto::temporal::enums::v1::NamespaceState;
 use steadfast_proto::temporal::operatorservice::v1::operator_service_server::OperatorService;
 use steadfast_proto::temporal::taskqueue::v1::PollerInfo;
 use steadfast_proto::temporal::workflowservice::v1::workflow_service_server::WorkflowService;
-use tokio::net::TcpListener;
+use steadfast_raft::transport::listener::Listener;
 use tokio::time::Instant;
 use tonic::Status;
 use tonic::codec::CompressionEncoding;
 use tonic::transport::Server;
-use tonic::transport::server::TcpIncoming;
 
 /// The version of Temporal's server that this server reports to clients.
 pub const SERVER_VERSION: &str = "1.32.0";
@@ -87,9 +86,8 @@ const RESET_STREAMS_MAX: usize = 2_000;
 /// options for all of them.
 const GZIP: CompressionEncoding = CompressionEncoding::Gzip;
 /// A connection is asked to end after this, so that clients spread again over nodes that came back.
+/// Its calls finish, however long they take. With a grace period, tonic would send no GOAWAY.
 const CONNECTION_AGE: Duration = Duration::from_secs(300);
-/// How long such a connection may finish its calls. Longer than a poll.
-const CONNECTION_GRACE: Duration = Duration::from_secs(70);
 /// Limit of headers in bytes. Errors travel as headers and may hold long stack traces: HTTP/2's
 /// usual 16 KiB would lose the answer.
 pub(crate) const HEADER_BYTES_MAX: u32 = 1024 * 1024;
@@ -116,7 +114,7 @@ pub enum ServeError {
 pub async fn serve(
     shard: Shard,
     admin: Arc<dyn Admin>,
-    listener: TcpListener,
+    listener: impl Into<Listener>,
     shutdown: impl Future<Output = ()>,
 ) -> Result<(), ServeError> {
     let api = Arc::new(Api::new(shard));
@@ -144,11 +142,9 @@ pub async fn serve(
     };
     let (v1, v1alpha) = (reflection().build_v1()?, reflection().build_v1alpha()?);
     let served = Server::builder()
-        .tcp_nodelay(true)
         .http2_keepalive_interval(Some(KEEP_ALIVE))
         .http2_keepalive_timeout(Some(KEEP_ALIVE_ANSWER))
         .max_connection_age(CONNECTION_AGE)
-        .max_connection_age_grace(CONNECTION_GRACE)
         .http2_max_header_list_size(HEADER_BYTES_MAX)
         .max_concurrent_streams(Some(STREAMS_MAX))
         .http2_max_pending_accept_reset_streams(Some(RESET_STREAMS_MAX))
@@ -161,10 +157,7 @@ pub async fn serve(
         .add_service(admin)
         .add_service(operator)
         .add_service(workflow)
-        .serve_with_incoming_shutdown(
-            TcpIncoming::from(listener).with_nodelay(Some(true)),
-            shutdown,
-        );
+        .serve_with_incoming_shutdown(listener.into().incoming(), shutdown);
     tokio::select! {
         served = served => Ok(served?),
         never = watch => match never {},

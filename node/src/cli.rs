@@ -160,6 +160,7 @@ pub fn run(args: Vec<OsString>) -> ExitCode {
         return report_result(Err(Failure::Usage(error)));
     }
     log_panics();
+    crate::open_files::raise_limit();
     report_result(match cli.command {
         Command::Dev(mut args) => {
             args.log_options = cli.global.log_options();

@@ -7,8 +7,9 @@ pub use leader_probe::LeaderProbe;
 pub use start_page::StartPage;
 
 use axum::Router;
-use axum::extract::State;
+use axum::extract::{Request, State};
 use axum::http::{StatusCode, header};
+use axum::middleware::{Next, from_fn_with_state};
 use axum::response::{IntoResponse, Response};
 use axum::routing::get;
 use std::fmt::Debug;
@@ -17,7 +18,8 @@ use std::io;
 use std::pin::Pin;
 use std::sync::Arc;
 use std::time::Duration;
-use tokio::net::TcpListener;
+use steadfast_raft::Watchdog;
+use steadfast_raft::transport::listener::{Connection, Listener};
 use tokio::time::timeout;
 use tokio_util::sync::CancellationToken;
 
@@ -56,7 +58,7 @@ pub trait Health: Send + Sync + Debug + 'static {
 
 /// Serves the pages until `stop`.
 pub async fn serve(
-    listener: TcpListener,
+    listener: impl Into<Listener>,
     health: Arc<dyn Health>,
     start: StartPage,
     stop: CancellationToken,
@@ -68,10 +70,32 @@ pub async fn serve(
         .route("/leader", get(leader))
         .route(OWN_ANSWER, get(own))
         .route("/metrics", get(metrics))
+        .layer(from_fn_with_state(Watchdog::current(), catch_panic))
         .with_state(health);
     // Stops without waiting for open connections, because probes never close theirs.
-    let served = axum::serve(listener, pages).into_future();
+    let served = axum::serve(Port(listener.into()), pages).into_future();
     stop.run_until_cancelled(served).await.unwrap_or(Ok(()))
+}
+
+/// A port in the form that axum takes.
+struct Port(Listener);
+
+impl axum::serve::Listener for Port {
+    type Io = Connection;
+    type Addr = ();
+
+    async fn accept(&mut self) -> (Connection, ()) {
+        (self.0.accept().await, ())
+    }
+
+    fn local_addr(&self) -> io::Result<()> {
+        Ok(())
+    }
+}
+
+async fn catch_panic(State(watchdog): State<Watchdog>, request: Request, page: Next) -> Response {
+    let answer = watchdog.call(page.run(request)).await;
+    answer.unwrap_or_else(|| StatusCode::INTERNAL_SERVER_ERROR.into_response())
 }
 
 async fn is_ready(health: &Arc<dyn Health>, through_leader: bool) -> bool {

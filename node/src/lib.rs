@@ -14,6 +14,7 @@ pub mod entropy;
 pub mod http;
 mod matching;
 pub mod node;
+mod open_files;
 mod outbox;
 pub mod queries;
 pub mod restore;

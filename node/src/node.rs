@@ -11,6 +11,7 @@ use crate::api::{self, Admin};
 use crate::clock::{Clock, RealClock};
 use crate::entropy::{Entropy, OsEntropy};
 use crate::http::{self, StartPage};
+use crate::open_files::{self, ConnectionLimits, Ports};
 use crate::shard::{Seed, Shard, ShardParts, StateRecord};
 use crate::sizes::Sizes;
 use admin::NodeAdmin;
@@ -23,12 +24,13 @@ use std::sync::Arc;
 use std::time::Duration;
 use steadfast_engine::tables::grouping;
 use steadfast_raft::transport::grpc::{self, GrpcTransport};
-use steadfast_raft::{ApplyMode, Peer, RaftNode, RaftOptions, Timing, Transport};
+use steadfast_raft::transport::listener::Listener;
+use steadfast_raft::{ApplyMode, Peer, RaftNode, RaftOptions, Timing, Transport, Watchdog};
 use steadfast_storage::directory::{Directory, DirectoryError, Identity};
 use steadfast_storage::disk::{Disk, RealDisk};
 use steadfast_storage::log::{Log, LogError};
 use steadfast_storage::state::{IndexFactory, SledIndexFactory, StateError, StateStore};
-use threads::{record_failure, run_keeper, run_writer};
+use threads::{run_keeper, run_writer};
 use tokio::net::TcpListener;
 use tokio::runtime::{Builder, Handle, Runtime};
 use tokio::sync::watch;
@@ -176,7 +178,6 @@ pub struct Node {
     closing: CancellationToken,
     /// Cancelled after Raft has ended: ends the servers for peers and for health pages.
     ended: CancellationToken,
-    failed: watch::Sender<Option<String>>,
     grpc: Option<JoinHandle<()>>,
     tasks: Vec<JoinHandle<()>>,
     raft_runtime: Option<RaftRuntime>,
@@ -212,9 +213,19 @@ impl Node {
         environment: Environment,
     ) -> Result<Node, StartError> {
         // 1. Ports: the most likely failure, and the cheapest to detect.
-        let grpc_listener = listen("gRPC", &options.grpc_address).await?;
-        let raft_listener = listen("other nodes", &options.raft_address).await?;
-        let http_listener = listen("HTTP", &options.http_address).await?;
+        let limits = ConnectionLimits::of(open_files::limit());
+        let grpc_listener = listen("gRPC", &options.grpc_address, limits.grpc).await?;
+        let raft_listener = listen("other nodes", &options.raft_address, limits.raft).await?;
+        let http_listener = listen("HTTP", &options.http_address, limits.http).await?;
+        let ports = [
+            ("grpc", &grpc_listener),
+            ("raft", &raft_listener),
+            ("http", &http_listener),
+        ];
+        let ports: Ports = ports
+            .into_iter()
+            .filter_map(|(name, listener)| Some((name, listener.as_ref()?.counts())))
+            .collect();
         let addresses = Addresses {
             grpc: bound_address(grpc_listener.as_ref()),
             raft: bound_address(raft_listener.as_ref()),
@@ -227,15 +238,12 @@ impl Node {
             .establish(identity(&options, &*environment.entropy))?
             .clone();
 
-        // 3. Log and state, each with its own thread.
-        let failed = watch::Sender::new(None);
-        let mut threads_end = Vec::new();
+        // 3. Log and state.
         let (log, writer, recovered) = Log::open(
             environment.disk.clone(),
             &directory.log_dir(),
             environment.sizes.log(),
         )?;
-        threads_end.push(run_writer(&environment, writer, failed.clone())?);
         let (store, keeper) = StateStore::<StateRecord>::open(
             environment.disk.clone(),
             environment.index.clone(),
@@ -245,9 +253,8 @@ impl Node {
         let applied = store.applied().is_some();
         check_vote(&directory, options.node_id, &recovered, applied)?;
         let engine_version = check_engine_version(&store, options.engine_version)?;
-        threads_end.push(run_keeper(environment.threads, keeper, failed.clone())?);
 
-        // 4. The shard, and Raft on its own runtime.
+        // 4. The shard, the threads of log and state, and Raft on its own runtime.
         let parts = ShardParts {
             node_id: options.node_id,
             store,
@@ -259,6 +266,11 @@ impl Node {
             engine_version,
         };
         let (shard, machine, loops) = Shard::new(parts);
+        let watchdog = shard.watchdog().clone();
+        let threads_end = vec![
+            run_writer(&environment, writer, &watchdog)?,
+            run_keeper(environment.threads, keeper, &watchdog)?,
+        ];
         let raft_runtime = match environment.threads {
             Threads::Real => Some(RaftRuntime(Some(raft_runtime()?))),
             Threads::Inline => None,
@@ -283,29 +295,20 @@ impl Node {
             machine,
             environment.transport.clone(),
             exchange,
-        )
-        .await?;
+        );
+        let raft = watchdog.watched("start", raft).await?;
 
         // 5. Tasks that watch for failures, and the servers.
         let (closing, ended) = (CancellationToken::new(), CancellationToken::new());
-        let mut tasks = vec![tokio::spawn(loops.run(raft.clone()))];
-        tasks.push(tokio::spawn(watch_raft(raft.clone(), failed.clone())));
-        tasks.push(tokio::spawn(watch_shard(shard.clone(), failed.clone())));
-        tasks.push(tokio::spawn(watch_log(poisoned, failed.clone())));
-        let membership = become_member(raft.clone(), member_setup, failed.clone());
-        tasks.push(tokio::spawn(membership));
+        let membership = become_member(raft.clone(), member_setup, watchdog.clone());
+        let mut tasks = vec![
+            watchdog.task("shard", loops.run(raft.clone())),
+            watchdog.task("log faults", watch_log(poisoned, watchdog.clone())),
+            watchdog.task("membership", membership),
+        ];
         if let Some(listener) = raft_listener {
-            let (inbound, ended) = (raft.inbound(), ended.clone());
-            let (listener, failed) = (listener.into_std()?, failed.clone());
-            tasks.push(raft_handle.spawn(async move {
-                let served = match TcpListener::from_std(listener) {
-                    Ok(listener) => grpc::serve(listener, inbound, ended.cancelled_owned())
-                        .await
-                        .map_err(|e| e.to_string()),
-                    Err(error) => Err(error.to_string()),
-                };
-                record_failure(&failed, served);
-            }));
+            let served = grpc::serve(listener, raft.inbound(), ended.clone().cancelled_owned());
+            tasks.push(watchdog.task_on(&raft_handle, "Raft port", fail_on_error(served)));
         }
         let cluster_name = options.cluster_name.clone();
         let admin = NodeAdmin::new(cluster_name, shard.clone(), raft.clone());
@@ -315,19 +318,23 @@ impl Node {
             client_address: client_address(&options, raft.peer()),
         };
         let grpc = grpc_listener.map(|listener| {
-            let (shard, closing, failed) = (shard.clone(), closing.clone(), failed.clone());
-            tokio::spawn(async move {
-                let served = api::serve(shard, admin, listener, closing.cancelled_owned()).await;
-                record_failure(&failed, served.map_err(|error| error.to_string()));
-            })
+            let served = api::serve(
+                shard.clone(),
+                admin,
+                listener,
+                closing.clone().cancelled_owned(),
+            );
+            watchdog.task("gRPC port", fail_on_error(served))
         });
         if let Some(listener) = http_listener {
-            let health = Arc::new(NodeHealth::new(options.node_id, shard.clone(), counters));
-            let (ended, failed) = (ended.clone(), failed.clone());
-            tasks.push(tokio::spawn(async move {
-                let served = http::serve(listener, health, start, ended).await;
-                record_failure(&failed, served.map_err(|error| error.to_string()));
-            }));
+            let health = Arc::new(NodeHealth::new(
+                options.node_id,
+                shard.clone(),
+                counters,
+                ports,
+            ));
+            let served = http::serve(listener, health, start, ended.clone());
+            tasks.push(watchdog.task("HTTP port", fail_on_error(served)));
         }
         Ok(Node {
             shard,
@@ -335,7 +342,6 @@ impl Node {
             addresses,
             closing,
             ended,
-            failed,
             grpc,
             tasks,
             raft_runtime,
@@ -360,14 +366,10 @@ impl Node {
         &self.addresses
     }
 
-    /// Resolves with the reason when the node cannot continue: a broken disk, a damaged entry, or a
-    /// peer that proves that this node must not run. The process must then end.
+    /// Resolves with the reason when the node cannot continue: a broken disk, a damaged entry, a
+    /// panic, or a peer that proves that this node must not run. The process must then end.
     pub async fn failed(&self) -> String {
-        let mut failed = self.failed.subscribe();
-        match failed.wait_for(Option::is_some).await {
-            Ok(reason) => reason.clone().unwrap_or_default(),
-            Err(_) => std::future::pending().await,
-        }
+        self.shard.failed().await
     }
 
     /// Stops the node: ends polls with empty answers, transfers leadership, finishes calls, then
@@ -416,12 +418,16 @@ impl Node {
     }
 }
 
-async fn listen(what: &'static str, address: &str) -> Result<Option<TcpListener>, StartError> {
+async fn listen(
+    what: &'static str,
+    address: &str,
+    limit: u64,
+) -> Result<Option<Listener>, StartError> {
     if address.is_empty() {
         return Ok(None);
     }
     match TcpListener::bind(address).await {
-        Ok(listener) => Ok(Some(listener)),
+        Ok(listener) => Ok(Some(Listener::new(listener, limit))),
         Err(source) => Err(StartError::Listen {
             what,
             address: address.to_owned(),
@@ -430,9 +436,9 @@ async fn listen(what: &'static str, address: &str) -> Result<Option<TcpListener>
     }
 }
 
-fn bound_address(listener: Option<&TcpListener>) -> String {
+fn bound_address(listener: Option<&Listener>) -> String {
     listener
-        .and_then(|listener| listener.local_addr().ok())
+        .and_then(|listener| listener.address().ok())
         .map(|bound| bound.to_string())
         .unwrap_or_default()
 }
@@ -504,19 +510,14 @@ fn raft_runtime() -> io::Result<Runtime> {
         .build()
 }
 
-async fn watch_raft(raft: RaftNode, failed: watch::Sender<Option<String>>) {
-    let reason = raft.stopped().await;
-    record_failure(&failed, Err(reason));
-}
-
-async fn watch_shard(shard: Shard, failed: watch::Sender<Option<String>>) {
-    let reason = shard.failed().await;
-    record_failure(&failed, Err(reason));
+/// Runs a server on a watched task, and ends the node if the server fails.
+async fn fail_on_error(server: impl Future<Output = Result<(), impl ToString>>) {
+    Watchdog::current().fail_on_error(server.await);
 }
 
 async fn watch_log(
     mut poisoned: watch::Receiver<Option<steadfast_storage::log::LogFault>>,
-    failed: watch::Sender<Option<String>>,
+    watchdog: Watchdog,
 ) {
     let fault = poisoned
         .wait_for(Option::is_some)
@@ -524,6 +525,6 @@ async fn watch_log(
         .ok()
         .and_then(|fault| fault.clone());
     if let Some(fault) = fault {
-        record_failure(&failed, Err(fault.to_string()));
+        watchdog.fail(fault.to_string());
     }
 }

@@ -67,7 +67,7 @@ use steadfast_engine::mutation::TaskToken;
 use steadfast_engine::read::run as read_run;
 use steadfast_engine::{Fault, Mutation, Refusal, Reply};
 use steadfast_planted::{Bug, planted};
-use steadfast_raft::RaftNode;
+use steadfast_raft::{RaftNode, Watchdog};
 use steadfast_storage::state::StateStore;
 use tokio::sync::watch;
 use tokio::time::Instant;
@@ -126,8 +126,7 @@ pub(crate) struct Core {
     standing: embedded::WaitingCalls,
     applied: watch::Sender<u64>,
     disk_low: AtomicBool,
-    /// The reason why this node must stop, if it must.
-    failed: watch::Sender<Option<String>>,
+    pub(crate) watchdog: Watchdog,
     /// When this node last knew that there was a leader.
     led_at: parking_lot::Mutex<Instant>,
     soundness: soundness::Soundness,
@@ -152,6 +151,7 @@ impl Shard {
     pub fn new(parts: ShardParts) -> (Shard, Machine, ShardLoops) {
         let applied = parts.store.applied().map_or(0, |position| position.index);
         let boot = parts.entropy.number();
+        let watchdog = Watchdog::default();
         let core = Arc::new(Core {
             node_id: parts.node_id,
             boot,
@@ -162,7 +162,7 @@ impl Shard {
             seed: parts.seed,
             sizes: parts.sizes,
             may_block: parts.may_block,
-            telemetry: Telemetry::default(),
+            telemetry: Telemetry::new(&watchdog),
             office: ArcSwapOption::empty(),
             serves: watch::Sender::new(false),
             updates: Updates::default(),
@@ -175,7 +175,7 @@ impl Shard {
             standing: embedded::WaitingCalls::default(),
             applied: watch::Sender::new(applied),
             disk_low: AtomicBool::new(false),
-            failed: watch::Sender::new(None),
+            watchdog,
             led_at: parking_lot::Mutex::new(Instant::now()),
             soundness: soundness::Soundness::default(),
             engine_version: parts.engine_version,
@@ -431,12 +431,13 @@ impl Shard {
 
     /// Waits until the node must stop, and returns the reason.
     pub async fn failed(&self) -> String {
-        let mut failed = self.core.failed.subscribe();
-        let reason = failed.wait_for(Option::is_some).await;
-        // The shard holds the sender, so the wait cannot fail.
-        reason
-            .map_or_else(|_| None, |reason| reason.clone())
-            .unwrap_or_default()
+        self.core.watchdog.failed().await
+    }
+
+    /// Returns the watchdog that starts all tasks and threads of this node.
+    #[must_use]
+    pub fn watchdog(&self) -> &Watchdog {
+        &self.core.watchdog
     }
 
     /// Writes recent changes to the files before an orderly stop, while calls still finish.
@@ -536,15 +537,6 @@ impl Core {
             () = self.stopped.cancelled() => Err(Unavailable::Stopping),
             () = tokio::time::sleep(LEADER_WAIT) => Err(Unavailable::NoLeader),
         }
-    }
-
-    /// Tells the node to stop. Only the first reason is kept.
-    fn fail(&self, reason: String) {
-        self.failed.send_if_modified(|failed| {
-            let first = failed.is_none();
-            failed.get_or_insert(reason);
-            first
-        });
     }
 
     fn next_sequence(&self) -> u64 {

@@ -5,8 +5,10 @@ mod help;
 use parking_lot::Mutex;
 use std::collections::BTreeMap;
 use std::fmt::Write;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use steadfast_engine::Mutation;
+use steadfast_raft::Watchdog;
 
 /// Limits the pairs of method and code that are counted. Temporal's services have far fewer.
 const RPC_KINDS: usize = 4_096;
@@ -33,7 +35,7 @@ const BUCKETS: [(u64, &str); 13] = [
 
 /// A number that only grows.
 #[derive(Debug, Default)]
-pub struct Counter(AtomicU64);
+pub struct Counter(Arc<AtomicU64>);
 
 impl Counter {
     pub fn add(&self, amount: u64) {
@@ -69,7 +71,7 @@ pub struct Telemetry {
     pub reservations: Counter,
     /// Tasks handed back because their poller left.
     pub returned: Counter,
-    /// Mutations that panicked.
+    /// Mutations, calls, tasks and threads that panicked.
     pub panics: Counter,
     /// Times that nodes were found to hold different states.
     pub digest_mismatches: Counter,
@@ -92,6 +94,14 @@ struct Rpc {
 }
 
 impl Telemetry {
+    /// Returns counters that include the panics which the watchdog sees.
+    pub(crate) fn new(watchdog: &Watchdog) -> Self {
+        Self {
+            panics: Counter(watchdog.panics()),
+            ..Self::default()
+        }
+    }
+
     /// Counts mutations of a batch, by kind.
     pub fn applied<'a>(&self, mutations: impl Iterator<Item = &'a Mutation>) {
         let mut counts = self.mutations.lock();

@@ -240,6 +240,8 @@ fn clocks_and_chance_come_through_their_seams() {
         assert_none(word, &lines_with("node", word, &clocks));
     }
     let chance = [
+        // Implements a trait that has such a method.
+        "node/raft/src/runtime.rs",
         "node/src/entropy.rs",
         "node/src/cli/",
         "node/raft/tests/",

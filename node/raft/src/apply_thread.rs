@@ -2,6 +2,7 @@
 //! Only this module starts threads or uses the blocking pool.
 
 use crate::machine::StateMachine;
+use crate::watchdog::Watchdog;
 use parking_lot::Mutex;
 use std::io;
 use std::sync::Arc;
@@ -46,9 +47,7 @@ impl MachineHandle {
         match mode {
             ApplyMode::Thread => {
                 let (jobs, queue) = mpsc::channel(QUEUE);
-                std::thread::Builder::new()
-                    .name("apply".to_owned())
-                    .spawn(move || run(machine, queue, ended))?;
+                Watchdog::current().thread("apply", move || run(machine, queue, ended))?;
                 Ok((MachineHandle::Thread(jobs), end))
             }
             // Here `stop` drops the state machine itself, so no thread has to be awaited.
@@ -110,15 +109,20 @@ fn run(
     drop(ended);
 }
 
-/// Runs work that blocks on a disk, without delaying heartbeats.
+/// Runs work that blocks on a disk, without delaying heartbeats. Its panic reaches the caller.
 pub(crate) async fn blocking<R: Send + 'static>(
     mode: ApplyMode,
     work: impl FnOnce() -> R + Send + 'static,
 ) -> io::Result<R> {
     match mode {
-        ApplyMode::Thread => tokio::task::spawn_blocking(work)
-            .await
-            .map_err(io::Error::other),
+        ApplyMode::Thread => {
+            tokio::task::spawn_blocking(work)
+                .await
+                .map_err(|error| match error.try_into_panic() {
+                    Ok(panic) => std::panic::resume_unwind(panic),
+                    Err(cancelled) => io::Error::other(cancelled),
+                })
+        }
         ApplyMode::Inline => Ok(work()),
     }
 }

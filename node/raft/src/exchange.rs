@@ -7,6 +7,7 @@ use crate::peer::{NodeId, Peer, uuid_bytes, uuid_from};
 use crate::round_trip::RoundTrips;
 use crate::transport::LinkError;
 use crate::types::Raft;
+use crate::watchdog::Watchdog;
 use bytes::Bytes;
 use futures::future::join_all;
 use openraft::Instant as _;
@@ -19,7 +20,6 @@ use std::fmt::Debug;
 use std::sync::Arc;
 use std::time::Duration;
 use steadfast_proto::internal::raft::v1 as proto;
-use tokio::sync::watch;
 use tokio::time::{Instant, MissedTickBehavior, interval};
 use uuid::Uuid;
 
@@ -84,7 +84,7 @@ struct Shared {
     status: Arc<dyn StatusExchange>,
     state: Mutex<State>,
     /// Receives the reason when the cluster has removed this node.
-    stopped: watch::Sender<Option<String>>,
+    watchdog: Watchdog,
     timing: Timing,
     round_trips: Mutex<RoundTrips>,
 }
@@ -104,7 +104,7 @@ impl Exchanger {
         links: Links,
         raft: Raft,
         status: Arc<dyn StatusExchange>,
-        stopped: watch::Sender<Option<String>>,
+        watchdog: Watchdog,
         options: &RaftOptions,
         joins: bool,
     ) -> Exchanger {
@@ -120,7 +120,7 @@ impl Exchanger {
                 peer: options.peer.clone(),
                 status,
                 state,
-                stopped,
+                watchdog,
                 timing,
                 round_trips: Mutex::new(RoundTrips::new(timing)),
             }),
@@ -347,7 +347,7 @@ impl Exchanger {
                  directory is of no use, and a node in its place needs an empty one, a new \
                  --node-id and --join"
             );
-            stop(&self.shared.stopped, reason);
+            self.shared.watchdog.fail(reason);
         }
     }
 
@@ -363,15 +363,6 @@ impl Exchanger {
     fn state(&self) -> parking_lot::MutexGuard<'_, State> {
         self.shared.state.lock()
     }
-}
-
-/// Stops this node with a reason, unless it is stopping already.
-pub(crate) fn stop(stopped: &watch::Sender<Option<String>>, reason: String) {
-    stopped.send_if_modified(|stopped| {
-        let first = stopped.is_none();
-        stopped.get_or_insert(reason);
-        first
-    });
 }
 
 /// This node's own membership, as its log has it.

@@ -9,6 +9,7 @@ use crate::snapshot_receive;
 use crate::state_machine::Machine;
 use crate::transport::{LANE_FRAMES, Lane, LinkError, Wire};
 use crate::types::{Raft, Runtime, Types};
+use crate::watchdog::Watchdog;
 use crate::wire::{self, Body, frame};
 use futures::future::BoxFuture;
 use futures::stream::FuturesUnordered;
@@ -45,7 +46,7 @@ pub(crate) struct Served {
     pub(crate) log: LogStore,
     pub(crate) exchanger: Exchanger,
     /// Receives the reason when this node finds that it has lost log entries it had acknowledged.
-    pub(crate) stopped: watch::Sender<Option<String>>,
+    pub(crate) watchdog: Watchdog,
     /// Allows only one membership change at a time.
     pub(crate) changing: Arc<tokio::sync::Mutex<()>>,
 }
@@ -90,7 +91,12 @@ impl Inbound {
             }
             drop(permit);
         };
-        self.shared.runtime.spawn(Runtime::scope(seed, lane));
+        let watchdog = &self.shared.served.watchdog;
+        watchdog.task_on(
+            &self.shared.runtime,
+            "inbound lane",
+            Runtime::scope(seed, lane),
+        );
     }
 }
 
@@ -142,7 +148,8 @@ impl Shared {
                 let (sender, queue) = mpsc::channel(LANE_FRAMES);
                 let answers = self.served.raft.stream_append(ReceiverStream::new(queue));
                 let answers = answers.map(|answer| answer.map_err(|error| error.to_string()));
-                answering.spawn(answer_in_order(answers.boxed(), of, wire.sender.clone()));
+                let answers = answer_in_order(answers.boxed(), of, wire.sender.clone());
+                answering.spawn(self.served.watchdog.watched("append answers", answers));
                 session = of;
                 requests = Some(sender);
                 while answering.try_join_next().is_some() {}
@@ -262,7 +269,7 @@ impl Served {
              from the cluster (`steadfast cluster remove --member {me}`) and start one with a new \
              --node-id, an empty --data-dir and --join"
         );
-        exchange::stop(&self.stopped, reason.clone());
+        self.watchdog.fail(reason.clone());
         LinkError::Failed(reason)
     }
 }

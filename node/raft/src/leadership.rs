@@ -2,6 +2,7 @@
 
 use crate::peer::{NodeId, Peer};
 use crate::types::{Raft, RaftState, Types};
+use crate::watchdog::Watchdog;
 use openraft::ChangeMembers;
 use openraft::RaftMetrics;
 use openraft::async_runtime::WatchReceiver;
@@ -55,11 +56,11 @@ fn leadership_from(metrics: &RaftMetrics<Types>) -> Leadership {
     }
 }
 
-/// Keeps `leadership` and `stopped` up to date until Raft stops.
+/// Keeps `leadership` up to date until Raft stops, and then tells the watchdog why.
 pub(crate) async fn watch(
     raft: Raft,
     leadership: watch::Sender<Leadership>,
-    stopped: watch::Sender<Option<String>>,
+    watchdog: Watchdog,
     changing: Arc<Mutex<()>>,
 ) {
     let mut metrics = raft.metrics();
@@ -83,19 +84,19 @@ pub(crate) async fn watch(
             && joint
             && let Ok(changes) = changing.clone().try_lock_owned()
         {
-            tokio::spawn(finish_joint(raft.clone(), changes));
+            watchdog.task("joint membership", finish_joint(raft.clone(), changes));
         }
         leadership.send_if_modified(|old| {
             let changed = *old != now;
             *old = now;
             changed
         });
-        if failure.is_some() {
-            stopped.send_replace(failure);
+        if let Some(failure) = failure {
+            watchdog.fail(failure);
             return;
         }
         if metrics.changed().await.is_err() {
-            stopped.send_replace(Some("raft stopped".to_owned()));
+            watchdog.fail("raft stopped".to_owned());
             return;
         }
     }

@@ -34,11 +34,13 @@ mod read_index;
 mod removed;
 mod restore;
 mod round_trip;
+mod runtime;
 mod snapshot_receive;
 mod snapshot_send;
 mod state_machine;
 pub mod transport;
 mod types;
+mod watchdog;
 mod wire;
 
 pub use apply_thread::ApplyMode;
@@ -59,6 +61,7 @@ pub use read_index::ReadError;
 pub use restore::{RestoredLog, restored_log};
 pub use steadfast_storage::log::Position;
 pub use transport::{Lane, LinkError, Transport, Wire};
+pub use watchdog::Watchdog;
 
 /// Types that openraft's own test suite needs to test this log and this state machine.
 #[doc(hidden)]

@@ -4,6 +4,7 @@
 use crate::handshake::{self, Identity, Target};
 use crate::peer::NodeId;
 use crate::transport::{Lane, LinkError, Transport, Wire};
+use crate::watchdog::Watchdog;
 use crate::wire::{Body, frame};
 use futures::StreamExt;
 use parking_lot::Mutex;
@@ -97,7 +98,7 @@ impl Links {
             target: target.clone(),
             queue,
         };
-        tokio::spawn(lane.run());
+        Watchdog::current().task("control lane", lane.run());
         table.insert(
             target.node_id,
             Link {

@@ -9,6 +9,7 @@ use crate::snapshot_send;
 use crate::state_machine::SnapshotData;
 use crate::transport::{Lane, LinkError};
 use crate::types::{Snapshot, Types, Vote};
+use crate::watchdog::Watchdog;
 use crate::wire;
 use futures::{Stream, StreamExt, stream};
 use openraft::OptionalSend;
@@ -28,7 +29,6 @@ use proto::answer::Answer;
 use proto::call::Call;
 use std::time::Duration;
 use steadfast_proto::internal::raft::v1 as proto;
-use tokio::sync::watch;
 
 /// Creates clients for peers. A client connects at its first use.
 #[derive(Debug, Clone)]
@@ -38,7 +38,7 @@ pub(crate) struct Network {
     /// Limits the bytes per second that are read and sent for a snapshot.
     pub(crate) snapshot_rate: u64,
     /// Receives the reason when a file of this node is damaged.
-    pub(crate) stopped: watch::Sender<Option<String>>,
+    pub(crate) watchdog: Watchdog,
 }
 
 impl Network {

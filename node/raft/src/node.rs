@@ -17,6 +17,7 @@ use crate::read_index::{ReadError, ReadIndex};
 use crate::state_machine::Machine;
 use crate::transport::{LinkError, Transport};
 use crate::types::{Raft, Runtime};
+use crate::watchdog::Watchdog;
 use openraft::Instant as _;
 use openraft::async_runtime::WatchReceiver;
 use parking_lot::Mutex;
@@ -102,7 +103,7 @@ struct Inner {
     inbound: Inbound,
     reads: ReadIndex,
     leadership: watch::Receiver<Leadership>,
-    stopped: watch::Receiver<Option<String>>,
+    watchdog: Watchdog,
     stopping: watch::Sender<bool>,
     /// The term in which this node last handed over its leadership, or 0.
     handed_over: AtomicU64,
@@ -115,6 +116,7 @@ struct Inner {
 impl RaftNode {
     /// Starts Raft on `runtime`, which Raft should not share. The log's writer must already run.
     /// Before this returns, the state machine applies all committed entries that it lacks.
+    /// The caller's [`Watchdog::current`] watches all tasks of Raft.
     pub async fn start(
         runtime: &Handle,
         options: RaftOptions,
@@ -140,6 +142,14 @@ impl RaftNode {
     /// Returns the handle to which transports pass the lanes that peers open.
     pub fn inbound(&self) -> Inbound {
         self.inner.inbound.clone()
+    }
+
+    /// Starts a watched task on Raft's runtime.
+    fn task<F>(&self, name: &'static str, work: F) -> JoinHandle<F::Output>
+    where
+        F: Future<Output: Send> + Send + 'static,
+    {
+        self.inner.watchdog.task_on(&self.inner.runtime, name, work)
     }
 
     pub(crate) fn exchanger(&self) -> &Exchanger {
@@ -232,9 +242,7 @@ impl RaftNode {
     ) -> Result<Bootstrapped, BootstrapError> {
         let (node, members) = (self.clone(), members.clone());
         let task = async move { bootstrap::bootstrap(&node, &members).await };
-        self.inner
-            .runtime
-            .spawn(task)
+        self.task("become a member", task)
             .await
             .unwrap_or(Err(BootstrapError::Stopped))
     }
@@ -245,9 +253,7 @@ impl RaftNode {
     pub async fn join(&self, address: &str) -> Result<Bootstrapped, BootstrapError> {
         let (node, address) = (self.clone(), address.to_owned());
         let task = async move { bootstrap::join(&node, &address).await };
-        self.inner
-            .runtime
-            .spawn(task)
+        self.task("become a member", task)
             .await
             .unwrap_or(Err(BootstrapError::Stopped))
     }
@@ -277,10 +283,9 @@ impl RaftNode {
             node_uuid: Uuid::nil(),
         };
         let exchanger = self.exchanger().clone();
-        let asked = self
-            .inner
-            .runtime
-            .spawn(async move { exchanger.exchange_with(&target).await });
+        let asked = self.task("ask a new node", async move {
+            exchanger.exchange_with(&target).await
+        });
         let asked = asked.await.map_err(|_| MembershipError::Stopped)?;
         let exchange = asked.map_err(|error| {
             MembershipError::Refused(format!("node {id} at {address}: {error}"))
@@ -325,7 +330,7 @@ impl RaftNode {
             return Err(MembershipError::InProgress);
         };
         let raft = self.inner.raft.clone();
-        let task: JoinHandle<_> = self.inner.runtime.spawn(async move {
+        let task = self.task("membership change", async move {
             let result = change(raft).await;
             drop(guard);
             result
@@ -400,7 +405,7 @@ impl RaftNode {
             address: peer.raft_address,
             node_uuid: peer.node_uuid,
         };
-        self.inner.runtime.spawn(async move {
+        self.task("rebuild", async move {
             match node.rebuild(&target).await {
                 Ok(()) => tracing::warn!(peer = to, "a peer's state was rebuilt from this node's"),
                 Err(error) => tracing::info!(peer = to, %error, "no rebuild; it asks again"),
@@ -442,11 +447,7 @@ impl RaftNode {
     /// Waits until Raft has stopped, and returns the reason: a [`RaftNode::shutdown`] or a fault.
     /// After a fault the process must end.
     pub async fn stopped(&self) -> String {
-        let mut stopped = self.inner.stopped.clone();
-        match stopped.wait_for(Option::is_some).await {
-            Ok(reason) => reason.clone().unwrap_or_default(),
-            Err(_) => "raft stopped".to_owned(),
-        }
+        self.inner.watchdog.failed().await
     }
 
     /// Stops Raft, closes all lanes, and waits for the state machine to be dropped.
@@ -481,7 +482,7 @@ fn spawn_start(
 ) -> JoinHandle<Result<RaftNode, StartError>> {
     let seed = options.seed;
     let start = start(runtime.clone(), options, log, machine, transport, status);
-    runtime.spawn(Runtime::scope(seed, start))
+    Watchdog::current().task_on(runtime, "start of Raft", Runtime::scope(seed, start))
 }
 
 async fn start(
@@ -496,12 +497,12 @@ async fn start(
     let config = Arc::new(valid_config(&options)?);
     let (machine, machine_ended) = Machine::start(options.apply, machine)?;
     let links = Links::new(identity_of(&options, &status), transport);
-    let (stopped, stopped_now) = watch::channel(None);
+    let watchdog = Watchdog::current();
     let network = Network {
         links: links.clone(),
         mode: options.apply,
         snapshot_rate: options.snapshot_rate,
-        stopped: stopped.clone(),
+        watchdog: watchdog.clone(),
     };
     let log = LogStore::new(log);
     let (store, state) = (log.clone(), machine.clone());
@@ -516,7 +517,7 @@ async fn start(
         links.clone(),
         raft.clone(),
         status,
-        stopped.clone(),
+        watchdog.clone(),
         &options,
         options.joins || is_new(&raft).await?,
     );
@@ -527,14 +528,15 @@ async fn start(
         machine: machine.clone(),
         log,
         exchanger: exchanger.clone(),
-        stopped: stopped.clone(),
+        watchdog: watchdog.clone(),
         changing: changing.clone(),
     };
     let inbound = Inbound::new(served, options.seed ^ INBOUND_SEEDS, is_stopping);
-    let leads = leadership::watch(raft.clone(), leadership, stopped, changing.clone());
+    let leads = leadership::watch(raft.clone(), leadership, watchdog.clone(), changing.clone());
+    let exchanges = exchanger.clone().run();
     let tasks = vec![
-        tokio::spawn(leads).abort_handle(),
-        tokio::spawn(exchanger.clone().run()).abort_handle(),
+        watchdog.task("leadership", leads).abort_handle(),
+        watchdog.task("exchange", exchanges).abort_handle(),
     ];
     let inner = Inner {
         reads: ReadIndex::start(raft.clone()),
@@ -548,7 +550,7 @@ async fn start(
         exchanger,
         inbound,
         leadership: leadership_now,
-        stopped: stopped_now,
+        watchdog,
         stopping,
         handed_over: AtomicU64::new(0),
         changing,

@@ -2,6 +2,7 @@
 
 use crate::peer::NodeId;
 use crate::types::Raft;
+use crate::watchdog::Watchdog;
 use openraft::ReadPolicy;
 use openraft::errors::{LinearizableReadError, RaftError};
 use tokio::sync::{mpsc, oneshot};
@@ -38,7 +39,7 @@ impl ReadIndex {
     /// Starts the task. The task ends when the last clone is dropped.
     pub(crate) fn start(raft: Raft) -> ReadIndex {
         let (readers, queue) = mpsc::channel(QUEUE);
-        tokio::spawn(run(raft, queue));
+        Watchdog::current().task("read index", run(raft, queue));
         ReadIndex(readers)
     }
 

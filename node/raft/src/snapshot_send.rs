@@ -2,7 +2,6 @@
 
 use crate::apply_thread::blocking;
 use crate::encoding;
-use crate::exchange;
 use crate::handshake::{self, Target};
 use crate::machine::SnapshotFiles;
 use crate::network::Network;
@@ -44,7 +43,7 @@ pub(crate) async fn send(
     if let (Err(LinkError::Failed(_)), Some(source)) = (&sent, source) {
         let checked = blocking(network.mode, move || source.check()).await;
         if let Ok(Err(damage)) = checked {
-            exchange::stop(&network.stopped, damage.to_string());
+            network.watchdog.fail(damage.to_string());
         }
     }
     sent

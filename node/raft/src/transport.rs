@@ -2,6 +2,7 @@
 //! interpret the frames.
 
 pub mod grpc;
+pub mod listener;
 pub mod memory;
 
 use futures::Stream;

@@ -10,7 +10,7 @@ use tokio::sync::oneshot;
 
 /// openraft's runtime on tokio. Random numbers follow from the seed of the enclosing scope.
 pub(crate) type Runtime =
-    openraft_rt::deterministic_rng::DeterministicRng<openraft_rt_tokio::TokioRuntime>;
+    openraft_rt::deterministic_rng::DeterministicRng<crate::runtime::WatchedRuntime>;
 
 /// openraft's type parameters.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]

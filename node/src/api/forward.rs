@@ -46,6 +46,9 @@ const POLL_AHEAD: Duration = Duration::from_millis(500);
 /// A poll with less time left is not sent again, because the leader would refuse it.
 const SHORTEST_RETRIED_POLL: Duration = Duration::from_millis(2_050);
 
+/// The answer to a call whose handler has panicked.
+const PANICKED: &str = "the call met a bug in the server; please report it with the node's log";
+
 /// Makes [`Forward`] services.
 #[derive(Debug, Clone)]
 pub(crate) struct ForwardLayer {
@@ -107,7 +110,11 @@ where
         this.inner = std::mem::replace(&mut self.inner, inner);
         Box::pin(async move {
             let mut route = Route::default();
-            let answer = this.serve(request, arrived, &mut route).await;
+            let watchdog = api.shard.watchdog();
+            let answer = watchdog
+                .call(this.serve(request, arrived, &mut route))
+                .await;
+            let answer = answer.unwrap_or_else(|| Err(Status::internal(PANICKED)));
             let answer = answer.unwrap_or_else(Status::into_http);
             let telemetry = api.shard.telemetry();
             counted.answered(telemetry, &route, &answer, arrived.elapsed(), |namespace| {
@@ -456,4 +463,33 @@ fn guard_task(
     };
     response.extensions_mut().insert(delivered);
     response.map(|body| Body::new(Guarded::new(body, shard.clone(), token)))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::clock::RealClock;
+    use crate::node::{Environment, Node, NodeOptions};
+    use futures::FutureExt;
+
+    async fn broken_handler(_: Request<Body>) -> Result<Response<Body>, Infallible> {
+        panic!("on purpose")
+    }
+
+    #[tokio::test]
+    async fn the_panic_of_a_handler_is_counted_and_fails_only_its_call() {
+        let environment = Environment::embedded(Arc::new(RealClock::default())).unwrap();
+        let node = Node::start_with(NodeOptions::embedded(), environment)
+            .await
+            .unwrap();
+        let layer = ForwardLayer::new(Arc::new(Api::new(node.shard().clone())));
+        let mut service = layer.layer(tower::service_fn(broken_handler));
+        let request = Request::post("/grpc.health.v1.Health/Check").body(Body::empty());
+        let Ok(answer) = service.call(request.unwrap()).await;
+        let status = Status::from_header_map(answer.headers()).unwrap();
+        assert_eq!(status.code(), Code::Internal);
+        assert_eq!(node.shard().telemetry().panics.get(), 1);
+        assert_eq!(node.failed().now_or_never(), None);
+        node.stop().await;
+    }
 }

@@ -87,7 +87,13 @@ impl Backups {
             0 => DEFAULT_BYTES_PER_SECOND,
             given => given,
         };
-        tokio::spawn(send_files(pinned, head, parts, pace, permit));
+        let watchdog = self.shard.watchdog().clone();
+        self.shard.watchdog().task("backup", async move {
+            let sent = send_files(pinned, head, parts.clone(), pace, permit);
+            if watchdog.call(sent).await.is_none() {
+                send_failure(&parts, "a bug, see the node's log".to_owned()).await;
+            }
+        });
         Ok(Box::pin(ReceiverStream::new(stream)))
     }
 
@@ -143,6 +149,7 @@ async fn send_files(
                 Ok(Err(error)) => {
                     return send_failure(&parts, format!("{}: {error}", file.name)).await;
                 }
+                Err(error) if error.is_panic() => std::panic::resume_unwind(error.into_panic()),
                 Err(error) => return send_failure(&parts, error.to_string()).await,
             };
             let length = bytes.len() as u64;

@@ -1,16 +1,15 @@
 //! The start of a node: checks the data of an earlier run, or makes a new node part of a cluster.
 
-use super::{StartError, record_failure};
+use super::StartError;
 use crate::shard::{StateRecord, View};
 use std::collections::BTreeMap;
 use std::time::Duration;
 use steadfast_engine::read::namespace;
 use steadfast_engine::{ENGINE_VERSION, OLDEST_ENGINE_VERSION};
-use steadfast_raft::{BootstrapError, RaftNode};
+use steadfast_raft::{BootstrapError, RaftNode, Watchdog};
 use steadfast_storage::directory::{Directory, DirectoryError, LogMarker};
 use steadfast_storage::log::{Log, Recovered};
 use steadfast_storage::state::StateStore;
-use tokio::sync::watch;
 
 /// The pause between two checks whether a new log has data on the disk.
 const LOG_CHECK_INTERVAL: Duration = Duration::from_millis(50);
@@ -64,11 +63,7 @@ pub(super) struct MemberSetup {
 }
 
 /// Creates the cluster, joins it, or waits to be added.
-pub(super) async fn become_member(
-    raft: RaftNode,
-    member_setup: MemberSetup,
-    failed: watch::Sender<Option<String>>,
-) {
+pub(super) async fn become_member(raft: RaftNode, member_setup: MemberSetup, watchdog: Watchdog) {
     let begun = if member_setup.join.is_empty() {
         raft.bootstrap(&member_setup.members).await
     } else {
@@ -83,11 +78,10 @@ pub(super) async fn become_member(
             while log.vote().is_none() || log.counters().syncs == 0 {
                 tokio::time::sleep(LOG_CHECK_INTERVAL).await;
             }
-            let set = member_setup.marker.set();
-            record_failure(&failed, set.map_err(|error| error.to_string()));
+            watchdog.fail_on_error(member_setup.marker.set());
         }
         Err(BootstrapError::Stopped) => {}
-        Err(error) => record_failure(&failed, Err(error.to_string())),
+        Err(error) => watchdog.fail(error.to_string()),
     }
 }
 

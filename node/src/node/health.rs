@@ -1,6 +1,7 @@
 //! The health and the metrics of a node, for the HTTP pages.
 
 use crate::http::{Health, LeaderProbe};
+use crate::open_files::{self, Ports};
 use crate::shard::Shard;
 use crate::telemetry::Page;
 use std::pin::Pin;
@@ -11,15 +12,17 @@ pub(super) struct NodeHealth {
     node_id: u64,
     shard: Shard,
     log: Log,
+    ports: Ports,
     probe: LeaderProbe,
 }
 
 impl NodeHealth {
-    pub(super) fn new(node_id: u64, shard: Shard, log: Log) -> Self {
+    pub(super) fn new(node_id: u64, shard: Shard, log: Log, ports: Ports) -> Self {
         Self {
             node_id,
             shard,
             log,
+            ports,
             probe: LeaderProbe::default(),
         }
     }
@@ -66,6 +69,7 @@ impl Health for NodeHealth {
         page.gauge("log_queued_bytes", log.queued_bytes);
         page.gauge("log_cached_bytes", log.cached_bytes);
         page.counter("log_disk_reads_total", log.disk_reads);
+        open_files::render(&self.ports, &mut page);
         page.done()
     }
 }

@@ -82,7 +82,8 @@ pub(super) async fn watch_disk(core: &Core) {
                 let was_low = core.disk_low.swap(low, Ordering::Relaxed);
                 let free = room.space.free;
                 if room.empty {
-                    core.fail(format!("the disk is full: {free} bytes are free"));
+                    core.watchdog
+                        .fail(format!("the disk is full: {free} bytes are free"));
                 }
                 if low && !was_low {
                     tracing::warn!(

@@ -1,7 +1,11 @@
 //! The descriptions of the metrics, for the metrics page.
 
 /// Names without the prefix, and their descriptions. Sorted by name for the binary search.
-const HELP: [(&str, &str); 53] = [
+const HELP: &[(&str, &str)] = &[
+    (
+        "accept_errors_total",
+        "Attempts to accept a connection that failed",
+    ),
     (
         "admission_bytes",
         "Bytes of mutations that were accepted and are not applied yet",
@@ -16,6 +20,15 @@ const HELP: [(&str, &str); 53] = [
     ),
     ("claims_total", "Tasks claimed for waiting polls"),
     ("committed_index", "The last log entry that a majority has"),
+    ("connections", "Open connections by port"),
+    (
+        "connections_limit",
+        "Connections that each port accepts at once",
+    ),
+    (
+        "connections_refused_total",
+        "Connections reset because their port was at its limit",
+    ),
     ("delta_bytes_total", "Bytes written into delta files"),
     ("deltas", "Delta files of the state"),
     ("deltas_written_total", "Delta files written"),
@@ -57,6 +70,11 @@ const HELP: [(&str, &str); 53] = [
     ("merges_total", "Merges of state files"),
     ("mutations_total", "Applied mutations by kind"),
     ("namespace_rpcs_total", "Calls by namespace and gRPC code"),
+    ("open_files", "Files and sockets that the process has open"),
+    (
+        "open_files_limit",
+        "Files and sockets that the process may have open",
+    ),
     (
         "overlay_bytes",
         "Bytes of the newest part of the state, in memory",
@@ -69,7 +87,10 @@ const HELP: [(&str, &str); 53] = [
         "overloaded_total",
         "Proposals refused because too much was in progress",
     ),
-    ("panics_total", "Mutations that panicked: each is a bug"),
+    (
+        "panics_total",
+        "Mutations, calls, tasks and threads that panicked: each is a bug",
+    ),
     (
         "polls_answered_total",
         "Polls that returned a task or a query",

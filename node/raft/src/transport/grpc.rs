@@ -1,5 +1,6 @@
 //! Lanes as bidirectional gRPC streams. Only this module of the peer links uses tonic.
 
+use super::listener::Listener;
 use super::{CONNECT_TIMEOUT, LANE_FRAMES, Lane, LinkError, MAX_FRAME_BYTES, Transport, Wire};
 use crate::inbound::Inbound;
 use futures::future::BoxFuture;
@@ -12,7 +13,6 @@ use steadfast_proto::internal::raft::v1 as proto;
 use tokio::sync::mpsc;
 use tokio_stream::wrappers::ReceiverStream;
 use tonic::codegen::BoxStream;
-use tonic::transport::server::TcpIncoming;
 use tonic::transport::{Endpoint, Server};
 use tonic::{Request, Response, Status, Streaming};
 
@@ -101,10 +101,12 @@ impl PeerService for Service {
 
 /// Serves the peer port until `shutdown` is ready. Must run on Raft's runtime.
 pub async fn serve(
-    listener: tokio::net::TcpListener,
+    listener: impl Into<Listener>,
     inbound: Inbound,
     shutdown: impl Future<Output = ()>,
 ) -> Result<(), LinkError> {
+    let listener = listener.into().on_this_runtime();
+    let listener = listener.map_err(|error| LinkError::Unreachable(text(&error)))?;
     let service = PeerServiceServer::new(Service(inbound))
         .max_decoding_message_size(MAX_FRAME_BYTES)
         .max_encoding_message_size(MAX_FRAME_BYTES);
@@ -114,32 +116,10 @@ pub async fn serve(
         .initial_stream_window_size(STREAM_WINDOW)
         .initial_connection_window_size(STREAM_WINDOW)
         .add_service(service)
-        .serve_with_incoming(incoming(listener));
+        .serve_with_incoming(listener.incoming());
     // tonic's graceful shutdown would never return, because lanes do not end by themselves.
     tokio::select! {
         result = server => result.map_err(|error| LinkError::Unreachable(text(&error))),
         () = shutdown => Ok(()),
-    }
-}
-
-/// Accepts connections without Nagle's algorithm, which would let a follower's second answer wait
-/// 40 ms for an acknowledgement. The server's builder ignores its own `tcp_nodelay` when it gets an
-/// existing listener.
-fn incoming(listener: tokio::net::TcpListener) -> TcpIncoming {
-    TcpIncoming::from(listener).with_nodelay(Some(true))
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-    use tokio::net::{TcpListener, TcpStream};
-
-    #[tokio::test]
-    async fn accepted_connections_send_small_answers_at_once() {
-        let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
-        let address = listener.local_addr().unwrap();
-        let _peer = TcpStream::connect(address).await.unwrap();
-        let accepted = incoming(listener).next().await.unwrap().unwrap();
-        assert!(accepted.nodelay().unwrap());
     }
 }

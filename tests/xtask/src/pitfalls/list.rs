@@ -209,7 +209,7 @@ pub(super) const LIST: &[Pitfall] = &[
         number: 11,
         line: "a new leader finishes the membership change of a dead one",
         file: "node/raft/src/leadership.rs",
-        from: "tokio::spawn(finish_joint(",
+        from: "watchdog.task(\"joint membership\", finish_joint(",
         to: "drop(finish_joint(",
         package: RAFT,
         target: RAFT_TESTS,

@@ -3,13 +3,14 @@
 //!
 //! `stored_data/NAME` holds the data of the release NAME. `node.tar.gz` is the data directory of a
 //! killed node, whose last log entries are in no state file. `backup.tar.gz` is a backup, and
-//! `expected.json` lists the contents of both. `STORED_RECORD=NAME STEADFAST_BIN=PROGRAM cargo test
-//! --test stored_data` records a new release.
+//! `expected.json` lists the contents of both. `cargo xtask release` records a new release.
 
 #![expect(clippy::unwrap_used, reason = "a failing step of a test ends it")]
 
 #[path = "stored_data/journey.rs"]
 mod journey;
+#[path = "stored_data/objects.rs"]
+mod objects;
 #[path = "stored_data/record.rs"]
 mod record;
 
@@ -26,6 +27,10 @@ use steadfast_proto::temporal::history::v1::{History, HistoryEvent};
 use steadfast_proto::temporal::workflowservice::v1::ListWorkflowExecutionsRequest;
 use steadfast_sdk::Client;
 use steadfast_tests::cluster::Cluster;
+use steadfast_tests::command::steadfast_until_done;
+
+/// Enough for any step on a slow machine.
+const LIMIT: Duration = Duration::from_secs(90);
 
 /// The contents of a release's data.
 #[derive(Debug, Serialize, Deserialize)]
@@ -35,6 +40,8 @@ struct Expected {
     /// Runs in the data directory.
     node: Vec<StoredRun>,
     backup: Vec<StoredRun>,
+    /// The first release had only workflows.
+    objects: Option<objects::Objects>,
 }
 
 /// A run at the time when it was stored.
@@ -138,6 +145,32 @@ async fn check_runs(address: &str, expected: &[StoredRun]) {
     assert_eq!(deleted, was_there, "what was deleted stays so");
 }
 
+async fn connect(address: &str) -> Client {
+    Client::connect(&[address.to_owned()], "default")
+        .await
+        .unwrap()
+}
+
+async fn raise_engine_version(address: &str) {
+    let command = ["cluster", "raise-engine-version", "--address", address];
+    steadfast_until_done(&command, LIMIT).await.unwrap();
+}
+
+/// Checks that the other objects are unchanged, and that they go on under the newest rules.
+async fn check_objects(address: &str, expected: &Expected) {
+    raise_engine_version(address).await;
+    let Some(expected) = &expected.objects else {
+        return;
+    };
+    let client = connect(address).await;
+    assert_eq!(&objects::describe(&client).await, expected);
+    let worker = worker(&client, QUEUE);
+    let (stop, working) = (worker.shutdown_handle(), tokio::spawn(worker.run()));
+    objects::finish(&client).await;
+    stop.shutdown();
+    working.await.unwrap().unwrap();
+}
+
 /// The results of the open runs, after everything that they wait for has happened.
 const RESULTS: &[(&str, &[&str])] = &[
     ("updated", &["went"]),
@@ -155,9 +188,7 @@ const RESULTS: &[(&str, &[&str])] = &[
 
 /// Finishes the open runs with workers that have the original code.
 async fn finish(address: &str, expected: &[StoredRun], token: Option<&str>) {
-    let client = Client::connect(&[address.to_owned()], "default")
-        .await
-        .unwrap();
+    let client = connect(address).await;
     if let Some(token) = token {
         // The new program must accept the answer of a worker that got its activity before the node
         // was killed.
@@ -181,7 +212,7 @@ async fn finish(address: &str, expected: &[StoredRun], token: Option<&str>) {
     let mut finished = 0;
     for (id, result) in RESULTS.iter().filter(|(id, _)| was_open(id)) {
         let run = client.workflow::<Journey, Vec<String>>(*id);
-        let ended = tokio::time::timeout(Duration::from_secs(90), run.result()).await;
+        let ended = tokio::time::timeout(LIMIT, run.result()).await;
         let ended = ended.unwrap_or_else(|_| panic!("{id} does not end"));
         assert_eq!(ended.unwrap(), *result, "{id}");
         finished += 1;
@@ -205,6 +236,7 @@ async fn a_killed_node_s_data_opens_whole_and_its_workflows_end() {
         let address = cluster.addresses(1).grpc.clone();
         check_runs(&address, &expected.node).await;
         finish(&address, &expected.node, Some(&expected.token)).await;
+        check_objects(&address, &expected).await;
         // The data that the new program has written must open as well.
         cluster.kill(1).unwrap();
         cluster.restart(1).unwrap();
@@ -232,12 +264,21 @@ async fn a_backup_becomes_a_cluster_of_three_whose_workflows_end() {
         check_runs(&address, &expected.backup).await;
         // The token belongs to the old cluster, so the activity is given out again.
         finish(&address, &expected.backup, None).await;
+        check_objects(&address, &expected).await;
     }
 }
 
+/// `cargo xtask release` keeps these files: it sets `RECORD_INTO`.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_release_is_recorded_when_it_is_asked_for() {
-    if let Ok(name) = std::env::var("STORED_RECORD") {
-        record::record(&stored_data().join(name)).await;
-    }
+async fn this_program_s_recording_opens_whole() {
+    let files = tempfile::tempdir().unwrap();
+    let into = std::env::var_os("RECORD_INTO").map_or(files.path().to_owned(), PathBuf::from);
+    let expected = Box::pin(record::record(&into)).await;
+    let data = files.path().join("data");
+    unpack(&into.join("node.tar.gz"), &data);
+    let cluster = Cluster::reopen(data).await.unwrap();
+    let address = &cluster.addresses(1).grpc;
+    check_runs(address, &expected.node).await;
+    let objects = objects::describe(&connect(address).await).await;
+    assert_eq!(Some(objects), expected.objects);
 }

@@ -1,8 +1,8 @@
 //! Checks that nothing disappears on which programs and scripts rely: commands, options, variables,
 //! configuration keys, metrics, routes, keys of JSON outputs, and the public items of the Rust SDK.
 //!
-//! `surface/NAME.txt` lists these items for the release NAME, one per line. `SURFACE_RECORD=NAME
-//! cargo test --test surface` writes the file; `STEADFAST_BIN` selects the program.
+//! `surface/COMMIT/surface.txt` lists these items for a release, one per line. `cargo xtask release`
+//! writes the file: it sets `RECORD_INTO`.
 
 #![expect(clippy::unwrap_used, reason = "a failing step of a test ends it")]
 
@@ -18,6 +18,7 @@ use steadfast::cli::http_get::get;
 use steadfast_test_nodes::{Process, dev};
 use steadfast_tests::cluster::Cluster;
 use steadfast_tests::command::steadfast;
+use steadfast_tests::{Error, wait_for};
 
 type Surface = BTreeSet<String>;
 
@@ -49,6 +50,9 @@ const CONFIG_KEYS: &[&str] = &[
     "system.enableActivityEagerExecution",
     "system.enableEagerWorkflowStart",
     "matching.backlogNegligibleAge",
+    "matching.enableFairness",
+    "history.maxBufferedQueryCount",
+    "worker.batcherRPS",
 ];
 
 fn folder() -> PathBuf {
@@ -114,7 +118,23 @@ fn keys(what: &str, value: &Value, surface: &mut Surface) {
 async fn outputs(surface: &mut Surface) {
     let mut cluster = Cluster::start(3).await.unwrap();
     let node = cluster.addresses(1).clone();
-    for route in ["/health/live", "/health/ready", "/metrics"] {
+    // This metric appears only after the node has measured a round trip.
+    let has_measured = async || {
+        let (_, page) = get(&node.http, "/metrics", LIMIT).await.unwrap();
+        let is_there = String::from_utf8_lossy(&page).contains("\nsteadfast_round_trip");
+        is_there
+            .then_some(())
+            .ok_or(Error::TimedOut("a round trip".to_owned()))
+    };
+    wait_for(LIMIT, has_measured).await.unwrap();
+    for route in [
+        "/",
+        "/leader",
+        "/leader/own",
+        "/health/live",
+        "/health/ready",
+        "/metrics",
+    ] {
         let (status, body) = get(&node.http, route, Duration::from_secs(5))
             .await
             .unwrap();
@@ -185,17 +205,17 @@ fn dynamic_config(surface: &mut Surface) {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn nothing_that_a_release_had_is_gone() {
+async fn this_program_s_surface_has_all_that_a_release_had() {
     let mut now = Surface::new();
     options(Vec::new(), &mut now).await;
     outputs(&mut now).await;
     dev_file(&mut now).await;
     dynamic_config(&mut now);
     now.extend(items::of_the_sdk());
-    if let Ok(name) = std::env::var("SURFACE_RECORD") {
+    if let Some(into) = std::env::var_os("RECORD_INTO") {
         let lines: Vec<&str> = now.iter().map(String::as_str).collect();
         std::fs::write(
-            folder().join(format!("{name}.txt")),
+            PathBuf::from(into).join("surface.txt"),
             lines.join("\n") + "\n",
         )
         .unwrap();
@@ -203,11 +223,11 @@ async fn nothing_that_a_release_had_is_gone() {
     let mut releases = 0;
     for file in std::fs::read_dir(folder()).unwrap() {
         let path = file.unwrap().path();
-        if path.extension().is_none_or(|extension| extension != "txt") {
+        if !path.is_dir() {
             continue;
         }
         releases += 1;
-        let before = std::fs::read_to_string(&path).unwrap();
+        let before = std::fs::read_to_string(path.join("surface.txt")).unwrap();
         let gone: Vec<&str> = before.lines().filter(|line| !now.contains(*line)).collect();
         assert!(
             gone.is_empty(),

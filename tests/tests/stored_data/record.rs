@@ -2,7 +2,7 @@
 //! backup of it.
 
 use crate::journey::{BY_HAND, CLOSED, Journey, QUEUE, worker};
-use crate::{BASE64, Expected, StoredRun, pack, stored_runs};
+use crate::{BASE64, Expected, StoredRun, objects, pack, raise_engine_version, stored_runs};
 use base64::Engine as _;
 use std::path::Path;
 use std::time::Duration;
@@ -20,10 +20,10 @@ use steadfast_tests::command::steadfast;
 
 /// A queue that has no workers afterwards.
 const RARE: &str = "rare";
-const CENTURY: i64 = 100 * 365 * 86_400;
+pub(crate) const CENTURY: i64 = 100 * 365 * 86_400;
 type Handle = WorkflowHandle<Journey, Vec<String>>;
 
-async fn start(client: &Client, id: &str, steps: &[&str]) -> Handle {
+pub(crate) async fn start(client: &Client, id: &str, steps: &[&str]) -> Handle {
     start_with(client, StartOptions::new(id, QUEUE), steps).await
 }
 
@@ -189,21 +189,29 @@ async fn send_rare_answers(client: &Client, service: &mut Service) {
     let mut hand = RawWorker::new(client.raw(), 0, BY_HAND, None);
     let task = hand.poll_activity_task().await.unwrap().unwrap();
     run.cancel().await.unwrap();
-    tokio::time::sleep(Duration::from_millis(300)).await;
+    let heartbeat = wire::RecordActivityTaskHeartbeatRequest {
+        namespace: "default".to_owned(),
+        task_token: task.task_token.clone(),
+        ..Default::default()
+    };
+    let is_canceled = async || {
+        let answer = service.record_activity_task_heartbeat(heartbeat.clone());
+        answer.await.unwrap().into_inner().cancel_requested
+    };
+    objects::until("the workflow cancels its activity", is_canceled).await;
     let activity = client.activity_by_token(task.task_token);
     activity.report_cancellation(()).await.unwrap();
     run.result().await.unwrap_err();
 }
 
 /// Writes `node.tar.gz`, `backup.tar.gz` and `expected.json`.
-pub(crate) async fn record(folder: &Path) {
+pub(crate) async fn record(folder: &Path) -> Expected {
     std::fs::create_dir_all(folder).unwrap();
     let mut cluster = Cluster::start(1).await.unwrap();
     create_namespaces(&cluster).await;
     let address = cluster.addresses(1).grpc.clone();
-    let client = Client::connect(std::slice::from_ref(&address), "default")
-        .await
-        .unwrap();
+    raise_engine_version(&address).await;
+    let client = crate::connect(&address).await;
     let served = worker(&client, QUEUE);
     let stop = served.shutdown_handle();
     let serving = tokio::spawn(served.run());
@@ -214,11 +222,14 @@ pub(crate) async fn record(folder: &Path) {
     let token = task.task_token.clone();
     let beaten = by_hand.heartbeat(token.clone(), Some(payloads(b"half")));
     beaten.await.unwrap();
+    objects::create(&client).await;
+    let objects = Some(objects::describe(&client).await);
+    // The backup comes later, so it has at least these events.
+    let in_backup: Vec<StoredRun> = stored_runs(&address).await;
     let backup = cluster.folder().join("backup");
     let out = backup.display().to_string();
     let command = ["backup", "--address", &address, "--out", &out];
     steadfast(&command).await.unwrap().succeeded().unwrap();
-    let in_backup: Vec<StoredRun> = stored_runs(&address).await;
     change_after_backup(&client, &address).await;
     stop.shutdown();
     serving.await.unwrap().unwrap();
@@ -230,7 +241,9 @@ pub(crate) async fn record(folder: &Path) {
         token: BASE64.encode(token),
         node: in_node,
         backup: in_backup,
+        objects,
     };
     let text = serde_json::to_string_pretty(&expected).unwrap();
     std::fs::write(folder.join("expected.json"), text).unwrap();
+    expected
 }

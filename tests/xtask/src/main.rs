@@ -12,6 +12,7 @@ mod outside;
 mod pitfalls;
 mod plant;
 mod program;
+mod release;
 mod released;
 mod run_tests;
 mod sdks;
@@ -45,7 +46,7 @@ enum Command {
         /// Leave out the official SDKs, real processes and real faults
         #[arg(long)]
         quick: bool,
-        /// Add what takes hours: an upgrade from the first release, thousands of seeds, planted bugs
+        /// Add what takes hours: an upgrade from each release, thousands of seeds, planted bugs
         #[arg(long, conflicts_with = "quick")]
         long: bool,
     },
@@ -119,7 +120,9 @@ enum Command {
     Torture(Arguments),
     /// Upgrade a running cluster from another commit's program to this one, under load
     Upgrade(upgrade::UpgradeArgs),
-    /// Run the examples of the first release, unchanged, with the crates of today
+    /// Record what a release stores and offers, for the tests of later programs
+    Release(release::ReleaseArgs),
+    /// Run the examples of each release, unchanged, with the crates of today
     Released,
     /// Install the program from git, and build a package that uses the SDK by a git URL
     Outside,
@@ -175,6 +178,7 @@ fn main() -> ExitCode {
         Command::Example(args) => example::run(&args),
         Command::Torture(arguments) => torture::run(arguments),
         Command::Upgrade(args) => upgrade::run(&args),
+        Command::Release(args) => release::run(&args),
         Command::Released => released::run(),
         Command::Outside => outside::run(),
         Command::Dist => dist::run(),

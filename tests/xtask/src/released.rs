@@ -1,21 +1,18 @@
-//! Runs programs written for the first release against the crates of today.
+//! Runs programs written for each release against the crates of today.
 
 use crate::jepsen::SKIPPED;
-use crate::program::{run_build, run_command};
-use crate::{root, say, target_dir};
+use crate::program::{run_build, run_command, run_in};
+use crate::{release, root, say, target_dir};
 use std::fs;
 use std::path::Path;
 use std::process::Command;
-
-/// The first release.
-const RELEASE: &str = "471853f";
 
 /// The programs and documents from which users could copy code.
 const PROGRAMS: [&str; 3] = ["examples", "sdk/README.md", "sdk/testing/README.md"];
 
 /// A package that contains the documentation of the release.
 const DOCUMENTS: &str = r#"[package]
-name = "released-documents"
+name = "documents-RELEASE"
 edition = "2024"
 
 [lib]
@@ -35,17 +32,28 @@ pub struct Sdk;
 pub struct Testing;
 "#;
 
-/// Takes the programs from git, and runs their own tests.
 pub(crate) fn run() -> Result<(), String> {
-    if !is_in_history() {
-        say(&format!(
-            "{SKIPPED} the programs of {RELEASE}: this clone lacks that commit"
-        ));
-        return Ok(());
+    for release in release::recorded()? {
+        if !is_in_history(&release) {
+            say(&format!(
+                "{SKIPPED} the programs of {release}: this clone lacks that commit"
+            ));
+        } else if is_unchanged(&release) {
+            say(&format!(
+                "the programs of {release} are today's, so the workspace tests them"
+            ));
+        } else {
+            test_programs(&release)?;
+        }
     }
-    let folder = target_dir().join("released");
-    take_programs(&folder)?;
-    write_manifests(&folder).map_err(|error| format!("{}: {error}", folder.display()))?;
+    Ok(())
+}
+
+/// Takes the programs from git, and runs their own tests.
+fn test_programs(release: &str) -> Result<(), String> {
+    let folder = target_dir().join("releases").join(release);
+    take_programs(&folder, release)?;
+    write_manifests(&folder, release).map_err(|error| format!("{}: {error}", folder.display()))?;
     let test = |what: &[&str]| {
         let mut command = Command::new("cargo");
         command
@@ -55,25 +63,30 @@ pub(crate) fn run() -> Result<(), String> {
             // A shared build directory, because some dependencies are the same.
             .env("CARGO_TARGET_DIR", target_dir())
             .current_dir(root());
-        run_command(command, "a program of the first release fails")
+        run_command(command, &format!("a program of {release} fails"))
     };
     test(&["--test", "examples"])?;
     test(&["--doc"])
 }
 
-fn is_in_history() -> bool {
+fn is_unchanged(release: &str) -> bool {
+    let arguments = [&["diff", "--quiet", release, "--"][..], &PROGRAMS].concat();
+    run_in(&root(), "git", &arguments).is_ok()
+}
+
+fn is_in_history(release: &str) -> bool {
     let mut command = Command::new("git");
     command
-        .args(["cat-file", "-e", &format!("{RELEASE}^{{commit}}")])
+        .args(["cat-file", "-e", &format!("{release}^{{commit}}")])
         .current_dir(root());
     command.output().is_ok_and(|output| output.status.success())
 }
 
-fn take_programs(folder: &Path) -> Result<(), String> {
+fn take_programs(folder: &Path, release: &str) -> Result<(), String> {
     fs::create_dir_all(folder).map_err(|error| format!("{}: {error}", folder.display()))?;
     let archive = folder.join("programs.tar");
     let mut pack = Command::new("git");
-    pack.args(["archive", RELEASE, "--output"])
+    pack.args(["archive", release, "--output"])
         .arg(&archive)
         .args(PROGRAMS)
         .current_dir(root());
@@ -84,7 +97,7 @@ fn take_programs(folder: &Path) -> Result<(), String> {
 }
 
 /// Creates a workspace for the programs, with the dependencies, profiles and versions of this one.
-fn write_manifests(folder: &Path) -> std::io::Result<()> {
+fn write_manifests(folder: &Path, release: &str) -> std::io::Result<()> {
     let ours = fs::read_to_string(root().join("Cargo.toml"))?;
     let lines = ours.lines().filter_map(|line| match line {
         _ if line.starts_with("members = ") => {
@@ -99,11 +112,14 @@ fn write_manifests(folder: &Path) -> std::io::Result<()> {
     let examples = folder.join("examples/Cargo.toml");
     // Today's `steadfast` also contains a package with this name, and names must be unique.
     let renamed = fs::read_to_string(&examples)?
-        .replace("\"steadfast-examples\"", "\"released-examples\"")
+        .replace("\"steadfast-examples\"", &format!("\"examples-{release}\""))
         .replace("[lib]", "[lib]\nname = \"steadfast_examples\"");
     fs::write(examples, renamed)?;
     let documents = folder.join("documents");
     fs::create_dir_all(&documents)?;
-    fs::write(documents.join("Cargo.toml"), DOCUMENTS)?;
+    fs::write(
+        documents.join("Cargo.toml"),
+        DOCUMENTS.replace("RELEASE", release),
+    )?;
     fs::write(documents.join("lib.rs"), DOCUMENTED)
 }

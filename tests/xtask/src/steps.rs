@@ -51,10 +51,7 @@ pub(crate) fn test(quick: bool, long: bool) -> Result<(), String> {
         let kills = "cargo xtask golden --no-build --leader-kills --draw 30";
         steps.push(step("golden histories under leader kills", kills));
         // Runs last, because its builds replace those of this workspace.
-        steps.push(step(
-            "programs of the first release",
-            "cargo xtask released",
-        ));
+        steps.push(step("programs of the releases", "cargo xtask released"));
     }
     if long {
         steps.extend(long_steps());
@@ -102,10 +99,7 @@ fn run(steps: &[Step]) -> Result<(), String> {
 /// Tests that find rare faults and take a night.
 fn long_steps() -> Vec<Step> {
     vec![
-        step(
-            "upgrade from the first release",
-            "cargo xtask upgrade --from 471853f",
-        ),
+        step("upgrade from each release", "cargo xtask upgrade"),
         step("use from outside", "cargo xtask outside"),
         step(
             "nightly simulation",

@@ -203,7 +203,7 @@ fn messages_that_a_request_holds_as_bytes_lose_new_fields_as_well() {
 fn today_s_messages_know_every_field_of_the_recorded_mutations() {
     let newest = descriptors(steadfast_proto::TEMPORAL_DESCRIPTORS);
     let schema = Schema::new(ENGINE_VERSION, &newest);
-    let recorded = include_str!("../../tests/model/stored/471853f.txt");
+    let recorded = include_str!("../../tests/model/stored/471853f/encodings.txt");
     let mut mutations = 0;
     for line in recorded.lines().filter(|line| line.starts_with("mutation")) {
         let (name, hex) = line.rsplit_once(' ').unwrap();

@@ -47,7 +47,7 @@ pub(crate) fn json(text: &str) -> Payload {
     payload
 }
 
-fn command(command_type: CommandType, attributes: Attributes) -> Command {
+pub(crate) fn command(command_type: CommandType, attributes: Attributes) -> Command {
     Command {
         command_type: command_type.into(),
         attributes: Some(attributes),

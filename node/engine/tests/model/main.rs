@@ -13,6 +13,7 @@ mod activities;
 mod batch;
 mod commands;
 mod counts;
+mod details;
 mod kinds;
 #[path = "../workflows/memory.rs"]
 mod memory;

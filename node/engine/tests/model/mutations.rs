@@ -7,8 +7,8 @@ use steadfast_engine::id::{NamespaceNumber, QueueKey, TaskKind};
 use steadfast_engine::mutation::{ActivityTarget, ExecutionTarget, Mutation, TaskToken};
 use steadfast_engine::proto::Proto;
 use steadfast_engine::read::queue::{UnreadNumbers, read_tasks};
+use steadfast_engine::resume;
 use steadfast_engine::time::Span;
-use steadfast_engine::{ENGINE_VERSION, resume};
 use steadfast_proto::temporal::common::v1::{
     Callback, Priority, RetryPolicy, SearchAttributes, WorkflowExecution, WorkflowType,
 };
@@ -324,7 +324,7 @@ impl Walk {
             },
             (1..=6, Some(run)) => Mutation::DeleteSlice(run),
             (7..=14, _) => Mutation::PurgeNamespace(NamespaceNumber(2)),
-            (15..=19, _) => Mutation::RaiseEngineVersion(ENGINE_VERSION),
+            (15..=19, _) => Mutation::RaiseEngineVersion(self.engine_version_max),
             (20..=29, _) => Mutation::ShutdownWorker {
                 namespace: "default".into(),
                 sticky_task_queue: "sticky".into(),

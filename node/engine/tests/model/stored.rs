@@ -2,30 +2,31 @@
 //! ever change. A rule with another result needs a newer engine version, and a record that grows
 //! must keep its old bytes.
 //!
-//! `stored/471853f.walk` holds a walk of that program: its mutations, the digests of the state, and
-//! the whole state in the middle. `stored/471853f.txt` has one encoding of each kind of record and
-//! mutation. Add lines to these files, but never change any. `STORED_RECORD=NAME` writes the files
-//! of a new release.
+//! `cargo xtask release` writes the folder `stored/COMMIT`. Each `.walk` file there holds a walk of
+//! that program: its mutations, the digests of the state, and the whole state in the middle.
+//! `encodings.txt` has encodings of records and mutations.
+
+mod edges;
+mod record;
 
 use crate::kinds;
 use crate::memory::Memory;
-use crate::walk::{DIGEST_EVERY, Walk, digest};
+use crate::walk::{DIGEST_EVERY, digest};
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
-use std::collections::{BTreeMap, BTreeSet};
-use std::io::{Read, Write};
-use std::path::PathBuf;
+use std::collections::BTreeMap;
+use std::io::Read;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use steadfast_engine::apply;
 use steadfast_engine::mutation::Proposed;
 use steadfast_engine::tables::{Changes, Record};
+use xxhash_rust::xxh3::Xxh3;
 
-/// Mutations of the recorded walk.
-const WALK: u64 = 1_500;
 /// The state is stored after this many mutations.
 const STATE_AFTER: u64 = 750;
 
-/// A recorded walk.
+/// A recorded walk. In its file, the [`step_digest`] of each mutation may follow.
 #[derive(Serialize, Deserialize)]
 struct Stored {
     /// Encoded mutations with their stamps.
@@ -45,12 +46,43 @@ fn folder() -> PathBuf {
         .collect()
 }
 
-/// Replays `log` on `memory` and returns the digests.
+/// Returns the files with this extension in a folder and below it.
+fn files(folder: &Path, extension: &str) -> Vec<PathBuf> {
+    let mut found = Vec::new();
+    for entry in std::fs::read_dir(folder).unwrap() {
+        let path = entry.unwrap().path();
+        if path.is_dir() {
+            found.extend(files(&path, extension));
+        } else if path.extension().is_some_and(|own| own == extension) {
+            found.push(path);
+        }
+    }
+    found.sort();
+    found
+}
+
+/// Returns a short hash of the difference that a mutation makes. It finds a wrong record that is gone
+/// before the next digest of the state.
+fn step_digest(before: &Memory, changes: &Changes) -> [u8; 2] {
+    let encode = |record: Option<&Arc<Record>>| bincode::serialize(&record.map(|record| &**record));
+    let mut hasher = Xxh3::new();
+    for (key, record) in changes {
+        let bytes = encode(record.as_ref()).unwrap();
+        if bytes != encode(before.0.get(key)).unwrap() {
+            hasher.update(key);
+            hasher.update(&bytes);
+        }
+    }
+    let [first, second, ..] = hasher.digest().to_le_bytes();
+    [first, second]
+}
+
+/// Replays `log` on `memory` and returns the digests. `seen` gets the state before each mutation.
 fn replay(
     memory: &mut Memory,
     log: &[Vec<u8>],
     from: u64,
-    mut seen: impl FnMut(&Proposed, &Changes),
+    mut seen: impl FnMut(&Memory, &Proposed, &Changes),
 ) -> Vec<u64> {
     let mut digests = Vec::new();
     for (step, entry) in (1_u64..).zip(log).skip(usize::try_from(from).unwrap()) {
@@ -61,7 +93,7 @@ fn replay(
             "step {step}"
         );
         let applied = apply(&*memory, &proposed).unwrap();
-        seen(&proposed, &applied.changes);
+        seen(memory, &proposed, &applied.changes);
         memory.merge(applied.changes);
         if step.is_multiple_of(DIGEST_EVERY) {
             digests.push(digest(memory));
@@ -72,42 +104,59 @@ fn replay(
 
 #[test]
 fn a_released_program_s_log_gives_the_same_state_from_any_point_on() {
-    let mut files = 0;
-    for file in std::fs::read_dir(folder()).unwrap() {
-        let path = file.unwrap().path();
-        if path.extension().is_none_or(|extension| extension != "walk") {
-            continue;
-        }
-        files += 1;
-        let packed = std::fs::File::open(&path).unwrap();
-        let mut bytes = Vec::new();
-        flate2::read::GzDecoder::new(packed)
-            .read_to_end(&mut bytes)
-            .unwrap();
-        let stored: Stored = bincode::deserialize(&bytes).unwrap();
-        let nothing = |_: &Proposed, _: &Changes| {};
-        let whole = replay(&mut Memory::default(), &stored.log, 0, nothing);
-        assert_eq!(whole, stored.digests, "{}", path.display());
-        let mut memory = Memory::default();
-        for (key, record) in &stored.state {
-            let read: Record = bincode::deserialize(record).unwrap();
-            assert_eq!(&bincode::serialize(&read).unwrap(), record);
-            memory.0.insert(Bytes::copy_from_slice(key), Arc::new(read));
-        }
-        let rest = replay(&mut memory, &stored.log, STATE_AFTER, nothing);
+    let walks = files(&folder(), "walk");
+    assert!(!walks.is_empty(), "no walk was recorded");
+    walks.iter().for_each(|path| check_walk(path));
+}
+
+fn check_walk(path: &Path) {
+    let (name, mut bytes) = (path.display(), Vec::new());
+    let mut packed = flate2::read::GzDecoder::new(std::fs::File::open(path).unwrap());
+    packed.read_to_end(&mut bytes).unwrap();
+    let mut rest = &bytes[..];
+    let stored: Stored = bincode::deserialize_from(&mut rest).unwrap();
+    let mut steps = rest.chunks(2);
+    let compare = |before: &Memory, proposed: &Proposed, changes: &Changes| {
         assert!(
-            !rest.is_empty() && whole.ends_with(&rest),
-            "{}",
-            path.display()
+            steps
+                .next()
+                .is_none_or(|kept| kept == step_digest(before, changes)),
+            "{name}: mutation {} ({}) stores other bytes than in the release. The change needs a rule.",
+            proposed.proposal.sequence,
+            proposed.mutation.name()
         );
+    };
+    let whole = replay(&mut Memory::default(), &stored.log, 0, compare);
+    assert_eq!(whole, stored.digests, "{name}");
+    let mut memory = Memory::default();
+    for (key, record) in &stored.state {
+        let read: Record = bincode::deserialize(record).unwrap();
+        assert_eq!(&bincode::serialize(&read).unwrap(), record);
+        memory.0.insert(Bytes::copy_from_slice(key), Arc::new(read));
     }
-    assert!(files > 0, "no walk was recorded");
+    let rest = replay(&mut memory, &stored.log, STATE_AFTER, |_, _, _| {});
+    assert!(!rest.is_empty() && whole.ends_with(&rest), "{name}");
+}
+
+#[test]
+fn the_page_on_compatibility_lists_all_rules() {
+    let page = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../docs/compatibility.md");
+    let page = std::fs::read_to_string(page).unwrap();
+    let rows = page.lines().filter_map(|line| {
+        let (version, rule) = line.strip_prefix("| ")?.split_once(" | ")?;
+        Some((version.parse().ok()?, rule.strip_suffix(" |")?))
+    });
+    let mut documented: Vec<(u32, &str)> = rows.filter(|(version, _)| *version > 1).collect();
+    let mut rules = steadfast_engine::rules::RULES.to_vec();
+    documented.sort_unstable();
+    rules.sort_unstable();
+    assert_eq!(documented, rules);
 }
 
 #[test]
 fn one_encoding_of_each_kind_is_kept_and_read() {
     let known = known_encodings();
-    for (name, bytes) in &known {
+    for (name, bytes) in &all_encodings() {
         let again = match name.split_once(' ') {
             Some(("record", _)) => {
                 let record: Record = bincode::deserialize(bytes).unwrap();
@@ -127,10 +176,15 @@ fn one_encoding_of_each_kind_is_kept_and_read() {
         .chain(mutations)
         .filter(|name| !known.contains_key(name))
         .collect();
-    assert!(
-        missing.is_empty(),
-        "no encoding is kept of {missing:?}: record them with STORED_RECORD=NAME"
-    );
+    if !missing.is_empty() {
+        let found = record::encodings(&record::walks());
+        let line = |name: &String| match found.get(name) {
+            Some(bytes) => format!("{name} {}\n", hex(bytes)),
+            None => format!("{name} (no recorded walk reaches it)\n"),
+        };
+        let lines: String = missing.iter().map(line).collect();
+        panic!("add these encodings to stored/unreleased.txt:\n{lines}");
+    }
 }
 
 /// Metrics show these names.
@@ -148,14 +202,13 @@ fn a_mutation_s_name_is_its_variant_in_snake_case() {
 
 /// Returns the encodings of all releases.
 pub(crate) fn known_encodings() -> Encodings {
-    let mut known = Encodings::new();
-    for file in std::fs::read_dir(folder()).unwrap() {
-        let path = file.unwrap().path();
-        if path.extension().is_some_and(|extension| extension == "txt") {
-            known.extend(read_encodings(&std::fs::read_to_string(path).unwrap()));
-        }
-    }
-    known
+    all_encodings().into_iter().collect()
+}
+
+/// Several releases may have an encoding with the same name.
+fn all_encodings() -> Vec<(String, Vec<u8>)> {
+    let read = |path| read_encodings(&std::fs::read_to_string(path).unwrap());
+    files(&folder(), "txt").into_iter().flat_map(read).collect()
 }
 
 pub(crate) fn hex(bytes: &[u8]) -> String {
@@ -174,71 +227,4 @@ fn read_encodings(text: &str) -> Encodings {
             )
         })
         .collect()
-}
-
-/// The variant's name, as `Debug` writes it.
-fn kind(of: &dyn std::fmt::Debug) -> String {
-    let text = format!("{of:?}");
-    let end = text.find(|c: char| !c.is_alphanumeric());
-    text[..end.unwrap_or(text.len())].to_owned()
-}
-
-/// Number of walks that the record of a release is taken from. Together they reach each kind.
-const WALKS: u64 = 20;
-
-/// Records what this program stores, if `STORED_RECORD` is set.
-#[test]
-fn a_release_is_recorded_when_it_is_asked_for() {
-    let Ok(name) = std::env::var("STORED_RECORD") else {
-        return;
-    };
-    let mut encodings = Encodings::new();
-    let mut best: Option<(usize, Stored)> = None;
-    for seed in 1..=WALKS {
-        let mut walk = Walk::new(seed);
-        walk.walk(WALK);
-        let (log, mut kinds) = (walk.log, BTreeSet::new());
-        let mut keep = |name: String, bytes: Vec<u8>| {
-            kinds.insert(name.clone());
-            encodings.entry(name).or_insert(bytes);
-        };
-        let digests = replay(&mut Memory::default(), &log, 0, |proposed, changes| {
-            let name = format!("mutation {}", kind(&proposed.mutation));
-            keep(name, bincode::serialize(proposed).unwrap());
-            for record in changes.values().flatten() {
-                let name = format!("record {}", kind(record));
-                keep(name, bincode::serialize(&**record).unwrap());
-            }
-        });
-        assert_eq!(digests, walk.digests);
-        let mut half = Memory::default();
-        let until = usize::try_from(STATE_AFTER).unwrap();
-        replay(&mut half, &log[..until], 0, |_, _| {});
-        let records = half.0.iter();
-        let state = records
-            .map(|(key, record)| (key.to_vec(), bincode::serialize(&**record).unwrap()))
-            .collect();
-        if best.as_ref().is_none_or(|(most, _)| *most < kinds.len()) {
-            let stored = Stored {
-                log,
-                digests,
-                state,
-            };
-            best = Some((kinds.len(), stored));
-        }
-    }
-    write(&name, &best.unwrap().1, &encodings);
-}
-
-fn write(name: &str, stored: &Stored, encodings: &Encodings) {
-    let file = std::fs::File::create(folder().join(format!("{name}.walk"))).unwrap();
-    let mut packed = flate2::write::GzEncoder::new(file, flate2::Compression::best());
-    let bytes = bincode::serialize(stored).unwrap();
-    packed.write_all(&bytes).unwrap();
-    packed.finish().unwrap();
-    let mut text = format!("# One encoding of each kind that {name} stored. None changes.\n");
-    for (name, bytes) in encodings {
-        text.push_str(&format!("{name} {}\n", hex(bytes)));
-    }
-    std::fs::write(folder().join(format!("{name}.txt")), text).unwrap();
 }

@@ -29,6 +29,8 @@ pub(crate) struct Walk {
     state: u64,
     pub(crate) step: u64,
     pub(crate) now: Timestamp,
+    /// The version to which random mutations raise the engine.
+    pub(crate) engine_version_max: u32,
     pub(crate) memory: Memory,
     pub(crate) workflow_tasks: Vec<TaskToken>,
     pub(crate) activity_tasks: Vec<TaskToken>,
@@ -40,12 +42,26 @@ pub(crate) struct Walk {
 }
 
 impl Walk {
-    /// Returns a cluster after its bootstrap.
+    /// Returns a new cluster. One in four begins with the rules of an older release.
     pub(crate) fn new(seed: u64) -> Self {
+        let mut walk = Self::bootstrapped(seed);
+        let older = 1 + u32::try_from(walk.draw(u64::from(ENGINE_VERSION) - 1)).unwrap();
+        let version = if walk.chance(25) {
+            older
+        } else {
+            ENGINE_VERSION
+        };
+        walk.propose(Mutation::RaiseEngineVersion(version));
+        walk
+    }
+
+    /// Returns a cluster after its bootstrap.
+    pub(crate) fn bootstrapped(seed: u64) -> Self {
         let mut walk = Self {
             state: seed.wrapping_mul(0x2545_f491_4f6c_dd1d),
             step: 0,
             now: Timestamp(1_700_000_000_000_000_000),
+            engine_version_max: ENGINE_VERSION,
             memory: Memory::default(),
             workflow_tasks: Vec::new(),
             activity_tasks: Vec::new(),
@@ -63,10 +79,6 @@ impl Walk {
             )],
             search_attributes: vec![("Number".into(), IndexedValueType::Int.into())],
         });
-        if walk.draw(4) > 0 {
-            // The other walks begin with the rules of the first release.
-            walk.propose(Mutation::RaiseEngineVersion(ENGINE_VERSION));
-        }
         walk
     }
 
@@ -89,7 +101,8 @@ impl Walk {
     /// Continues the walk up to this number of mutations.
     pub(crate) fn walk(&mut self, mutations: u64) {
         while self.step < mutations {
-            let mutation = self.mutation();
+            let mut mutation = self.mutation();
+            self.add_details(&mut mutation);
             self.propose(mutation);
         }
         self.check_all();

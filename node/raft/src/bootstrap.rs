@@ -35,13 +35,15 @@ pub enum BootstrapError {
     #[error("node {0} is not in its own list of initial members")]
     NotAMember(NodeId),
     /// Two nodes were started with different lists.
-    #[error("node {0} was started with another list of initial members")]
+    #[error(
+        "node {0} was started with another list of initial members; give all nodes the same list"
+    )]
     DifferentMembers(NodeId),
     /// The cluster knows this node's id with another data directory.
     #[error(
         "the cluster knows node {0} with another data directory; a node that lost its disk must \
-         not return under its id: remove node {0} from the cluster, then start this one with a \
-         new id and --join"
+         not return under its id: remove node {0} from the cluster, empty the --data-dir, then \
+         start this one with a new id and --join"
     )]
     IdentityLost(NodeId),
     /// The cluster refuses this node.
@@ -178,6 +180,12 @@ fn join_answer(
             reason: RefusedReason::Uuid,
             ..
         }) => Err(BootstrapError::IdentityLost(node.id())),
+        Err(LinkError::Refused {
+            reason: RefusedReason::Protocol,
+            message,
+        }) => Err(BootstrapError::NotTaken(format!(
+            "{message}; --join needs the Raft address of a member"
+        ))),
         Err(LinkError::Refused { message, .. }) => Err(BootstrapError::NotTaken(message)),
         Err(
             error @ (LinkError::Unreachable(_)
@@ -219,6 +227,11 @@ fn check_peer_answer(
         }) => {
             return Err(BootstrapError::IdentityLost(node.id()));
         }
+        // Another program may have the port until the peer starts. The exchanges log the reason.
+        Err(LinkError::Refused {
+            reason: RefusedReason::Protocol,
+            ..
+        }) => return Ok(None),
         Err(LinkError::Refused { message, .. }) => return Err(BootstrapError::WrongPeer(message)),
         Err(
             LinkError::Unreachable(_)

@@ -4,6 +4,8 @@ use crate::config::{HEARTBEAT_MS, RaftOptions, Timing};
 use crate::handshake::{ANY_NODE, Target};
 use crate::link::Links;
 use crate::peer::{NodeId, Peer, uuid_bytes, uuid_from};
+use crate::reach::{Reach, Unreachable};
+use crate::reach_log::ReachLog;
 use crate::round_trip::RoundTrips;
 use crate::transport::LinkError;
 use crate::types::Raft;
@@ -32,6 +34,8 @@ const DEADLINE: Duration = Duration::from_millis(900);
 const MAX_STATUS_BYTES: usize = 64 << 10;
 /// Limits a join. Longer than an exchange, because the leader commits the join before it answers.
 const JOIN_DEADLINE: Duration = Duration::from_secs(5);
+/// A member is unreachable after this many failed exchanges in a row. A busy machine may miss one.
+const FAILURES_MAX: u32 = 3;
 
 /// The node's side of the status exchange. All methods must return quickly, because they run on
 /// Raft's runtime.
@@ -93,6 +97,8 @@ struct Shared {
 struct State {
     initial_members: BTreeMap<NodeId, String>,
     heard: BTreeMap<NodeId, Instant>,
+    /// The number of exchanges with a peer that have failed in a row, and the last reason.
+    failures: BTreeMap<NodeId, (u32, Unreachable)>,
     /// Whether this node was in the membership at some time since it started.
     was_member: bool,
     /// See [`Exchanger::joins`].
@@ -125,6 +131,28 @@ impl Exchanger {
                 round_trips: Mutex::new(RoundTrips::new(timing)),
             }),
         }
+    }
+
+    pub(crate) fn raft(&self) -> &Raft {
+        &self.shared.raft
+    }
+
+    /// Returns the id and the addresses of this node.
+    pub(crate) fn own(&self) -> (NodeId, &Peer) {
+        (self.shared.links.identity.node_id, &self.shared.peer)
+    }
+
+    /// Returns the initial member with the lowest id.
+    pub(crate) fn first_member(&self) -> Option<NodeId> {
+        self.state().initial_members.keys().next().copied()
+    }
+
+    /// Returns the result of the last rounds of exchanges.
+    pub(crate) fn reach(&self) -> Reach {
+        let waits = members(self.raft()).is_empty();
+        let failures = self.state().failures.clone().into_values();
+        let lasting = failures.filter(|(count, _)| waits || *count >= FAILURES_MAX);
+        Reach::new(self, lasting.map(|(_, peer)| peer).collect())
     }
 
     /// Adds the initial members to the peers, for the time before there is a membership.
@@ -171,6 +199,7 @@ impl Exchanger {
         {
             Answer::Exchange(answer) => {
                 let round_trip = asked.elapsed();
+                self.state().failures.remove(&target.node_id);
                 self.measured(target.node_id, round_trip);
                 // The deadline does not guarantee a fresh answer: after this process was suspended,
                 // a waiting answer is read before the deadline is checked.
@@ -251,12 +280,14 @@ impl Exchanger {
     pub(crate) async fn run(self) {
         let mut ticks = interval(INTERVAL);
         ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
+        let mut log = ReachLog::default();
         loop {
             ticks.tick().await;
             self.stop_if_removed(None);
             let targets = self.targets();
             let peers: Vec<NodeId> = targets.iter().map(|target| target.node_id).collect();
             self.round_trips().keep(&peers);
+            self.state().failures.retain(|id, _| peers.contains(id));
             let all = join_all(targets.iter().map(|target| self.exchange_with(target))).await;
             for (target, result) in targets.iter().zip(all) {
                 if let Err(error) = result {
@@ -264,35 +295,38 @@ impl Exchanger {
                         self.shared.status.unreachable(target.node_id);
                     }
                     tracing::debug!(peer = target.node_id, %error, "no exchange");
+                    self.count_failure(Unreachable::new(target, &error));
                 }
             }
+            log.round(self.reach(), |id| peers.contains(id));
         }
     }
 
-    fn targets(&self) -> Vec<Target> {
+    fn count_failure(&self, peer: Unreachable) {
+        let failures = &mut self.state().failures;
+        let before = failures.get(&peer.id).map_or(0, |(count, _)| *count);
+        failures.insert(peer.id, (before.saturating_add(1), peer));
+    }
+
+    /// Returns the other members. The initial members count only until there is a membership: they
+    /// may be removed later, and other nodes may get their addresses.
+    pub(crate) fn targets(&self) -> Vec<Target> {
         let me = self.shared.links.identity.node_id;
-        let mut targets = BTreeMap::new();
-        for (node_id, address) in &self.state().initial_members {
-            let target = Target {
-                node_id: *node_id,
-                address: address.clone(),
-                node_uuid: Uuid::nil(),
-            };
-            targets.insert(*node_id, target);
+        let target = |node_id, address, node_uuid| Target {
+            node_id,
+            address,
+            node_uuid,
+        };
+        let mut targets: Vec<Target> = members(self.raft())
+            .into_iter()
+            .map(|(id, peer)| target(id, peer.raft_address, peer.node_uuid))
+            .collect();
+        if targets.is_empty() {
+            let initial = self.state().initial_members.clone().into_iter();
+            targets.extend(initial.map(|(id, address)| target(id, address, Uuid::nil())));
         }
-        for (node_id, peer) in members(&self.shared.raft) {
-            let (address, node_uuid) = (peer.raft_address, peer.node_uuid);
-            targets.insert(
-                node_id,
-                Target {
-                    node_id,
-                    address,
-                    node_uuid,
-                },
-            );
-        }
-        targets.remove(&me);
-        targets.into_values().collect()
+        targets.retain(|target| target.node_id != me);
+        targets
     }
 
     async fn message(&self, to: NodeId) -> Result<proto::Exchange, LinkError> {

@@ -7,7 +7,7 @@ use crate::membership::{self, MembershipError};
 use crate::peer::{NodeId, Peer};
 use crate::snapshot_receive;
 use crate::state_machine::Machine;
-use crate::transport::{LANE_FRAMES, Lane, LinkError, Wire};
+use crate::transport::{LANE_FRAMES, Lane, LinkError, RefusedReason, Wire};
 use crate::types::{Raft, Runtime, Types};
 use crate::watchdog::Watchdog;
 use crate::wire::{self, Body, frame};
@@ -75,6 +75,11 @@ impl Inbound {
         }
     }
 
+    /// Returns the id and the addresses of this node.
+    pub(crate) fn own(&self) -> (NodeId, &Peer) {
+        self.shared.served.exchanger.own()
+    }
+
     /// Serves a lane until one end closes it.
     pub fn accept(&self, wire: Wire) {
         let Ok(permit) = self.shared.lanes.clone().try_acquire_owned() else {
@@ -105,6 +110,14 @@ impl Shared {
         let known = |node: NodeId| exchange::known_uuid(&self.served.raft, node);
         let caller = match handshake::receive(&mut wire, &self.served.identity, known).await {
             Ok(caller) => caller,
+            // This node has taken the address of a lost one. The caller logs that it misses that node.
+            Err(LinkError::Refused {
+                reason: RefusedReason::Node,
+                message,
+            }) => {
+                tracing::debug!("a lane was meant for another node: {message}");
+                return;
+            }
             Err(error) => {
                 tracing::warn!(%error, "a lane was refused");
                 return;

@@ -1,10 +1,13 @@
 //! Changes the membership, one change at a time. A node joins as a learner, and gets a vote when it
 //! has caught up.
 
-use crate::exchange;
+use crate::exchange::{self, Exchanger};
 use crate::peer::{NodeId, Peer};
+use crate::reach::{is_majority, probe};
 use crate::state_machine::Machine;
 use crate::types::{Raft, Types};
+use futures::StreamExt;
+use futures::stream::FuturesUnordered;
 use openraft::async_runtime::WatchReceiver;
 use openraft::errors::{ChangeMembershipError, ClientWriteError, InitializeError, RaftError};
 use openraft::{ChangeMembers, RaftMetrics};
@@ -71,6 +74,14 @@ pub(crate) fn current(raft: &Raft) -> Members {
         voters: membership.voter_ids().collect(),
         joint: membership.get_joint_config().len() > 1,
     }
+}
+
+/// Returns the sets of voters that each need a majority. The newest set is the last one.
+pub(crate) fn voter_sets(raft: &Raft) -> Vec<BTreeSet<NodeId>> {
+    let metrics = raft.metrics();
+    let metrics = metrics.borrow_watched();
+    let sets = metrics.membership_config.get_joint_config().iter();
+    sets.filter(|voters| !voters.is_empty()).cloned().collect()
 }
 
 /// Creates the first membership. Works only on a node that has never been part of a cluster.
@@ -186,7 +197,11 @@ pub(crate) async fn answer_join(
 
 /// Gives a learner a vote. Refuses a learner that is far behind, because such a voter can delay
 /// every commit.
-pub(crate) async fn promote(raft: &Raft, id: NodeId) -> Result<(), MembershipError> {
+pub(crate) async fn promote(
+    raft: &Raft,
+    exchanger: &Exchanger,
+    id: NodeId,
+) -> Result<(), MembershipError> {
     let members = current(raft);
     if leads(raft) && !members.peers.contains_key(&id) {
         return Err(MembershipError::Refused(format!(
@@ -194,23 +209,19 @@ pub(crate) async fn promote(raft: &Raft, id: NodeId) -> Result<(), MembershipErr
         )));
     }
     if !members.voters.contains(&id) {
-        let enough = count_missing_entries(raft, id).is_none_or(|missing| missing <= LAG_MAX);
-        if !enough
-            || timeout(PROMOTION_TIMEOUT, wait_for_catch_up(raft, id))
-                .await
-                .is_err()
-        {
-            let missing = count_missing_entries(raft, id).unwrap_or_default();
-            return Err(MembershipError::Refused(format!(
-                "node {id} has not caught up: it lacks {missing} entries; try again later"
-            )));
-        }
+        require_working_learner(raft, exchanger, id).await?;
     }
+    let action = format!("promote node {id}");
+    require_majority(exchanger, &action, |voters| voters.extend([id])).await?;
     change(raft, ChangeMembers::AddVoterIds(BTreeSet::from([id]))).await
 }
 
 /// Removes a voter or a learner for good.
-pub(crate) async fn remove(raft: &Raft, id: NodeId) -> Result<(), MembershipError> {
+pub(crate) async fn remove(
+    raft: &Raft,
+    exchanger: &Exchanger,
+    id: NodeId,
+) -> Result<(), MembershipError> {
     let members = current(raft);
     let ids = BTreeSet::from([id]);
     if !members.peers.contains_key(&id) {
@@ -223,11 +234,96 @@ pub(crate) async fn remove(raft: &Raft, id: NodeId) -> Result<(), MembershipErro
             "node {id} is the only voter"
         )));
     }
+    let action = format!("remove node {id}");
+    require_majority(exchanger, &action, |voters| {
+        voters.retain(|voter| *voter != id)
+    })
+    .await?;
     if members.voters.contains(&id) {
         change(raft, ChangeMembers::RemoveVoters(ids)).await
     } else {
         change(raft, ChangeMembers::RemoveNodes(ids)).await
     }
+}
+
+/// Refuses a learner that is behind or does not answer. A dead learner of an idle cluster lacks no
+/// entry.
+async fn require_working_learner(
+    raft: &Raft,
+    exchanger: &Exchanger,
+    id: NodeId,
+) -> Result<(), MembershipError> {
+    let mut reasons = Vec::new();
+    let enough = count_missing_entries(raft, id).is_none_or(|missing| missing <= LAG_MAX);
+    if !enough
+        || timeout(PROMOTION_TIMEOUT, wait_for_catch_up(raft, id))
+            .await
+            .is_err()
+    {
+        let missing = count_missing_entries(raft, id).unwrap_or_default();
+        reasons.push(format!(
+            "node {id} has not caught up: it lacks {missing} entries"
+        ));
+    }
+    let targets = exchanger.targets();
+    if let Some(learner) = targets.iter().find(|target| target.node_id == id)
+        && let Err(unreachable) = probe(exchanger, learner).await
+    {
+        reasons.push(unreachable.to_string());
+    }
+    if reasons.is_empty() {
+        return Ok(());
+    }
+    let reasons = reasons.join("; ");
+    Err(MembershipError::Refused(format!(
+        "{reasons}; try again later"
+    )))
+}
+
+/// Refuses a change unless a majority of the old voters and a majority of the new voters answer now.
+/// A membership is in force as soon as it is in the log. Without these majorities the cluster could
+/// neither commit the change nor take it back.
+async fn require_majority(
+    exchanger: &Exchanger,
+    action: &str,
+    change: impl FnOnce(&mut BTreeSet<NodeId>),
+) -> Result<(), MembershipError> {
+    let raft = exchanger.raft();
+    if !leads(raft) {
+        let leader = leader_of(raft);
+        return Err(MembershipError::NotLeader { leader });
+    }
+    let mut sets = voter_sets(raft);
+    let mut after = sets.last().cloned().unwrap_or_default();
+    change(&mut after);
+    sets.push(after);
+    let mut voters = exchanger.targets();
+    voters.retain(|target| sets.iter().any(|set| set.contains(&target.node_id)));
+    let mut probes: FuturesUnordered<_> =
+        voters.iter().map(|voter| probe(exchanger, voter)).collect();
+    let mut reached = BTreeSet::from([exchanger.own().0]);
+    let mut unreachable = Vec::new();
+    while !is_majority(&reached, &sets) {
+        match probes.next().await {
+            Some(Ok(id)) => reached.extend([id]),
+            Some(Err(peer)) => unreachable.push(peer.to_string()),
+            None => {
+                unreachable.sort();
+                let advice = if is_majority(&reached, &voter_sets(raft)) {
+                    "start or remove the unreachable nodes first"
+                } else {
+                    "start the unreachable nodes; if their disks are lost, use `steadfast restore \
+                     --from-data-dir`"
+                };
+                return Err(MembershipError::Refused(format!(
+                    "cannot {action}, because the voters would have no reachable majority: {}; \
+                     {advice}",
+                    unreachable.join("; ")
+                )));
+            }
+        }
+    }
+    Ok(())
 }
 
 fn leads(raft: &Raft) -> bool {

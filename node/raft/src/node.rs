@@ -145,7 +145,7 @@ impl RaftNode {
     }
 
     /// Starts a watched task on Raft's runtime.
-    fn task<F>(&self, name: &'static str, work: F) -> JoinHandle<F::Output>
+    pub(crate) fn task<F>(&self, name: &'static str, work: F) -> JoinHandle<F::Output>
     where
         F: Future<Output: Send> + Send + 'static,
     {
@@ -307,13 +307,15 @@ impl RaftNode {
 
     /// Gives a vote to a learner that has caught up.
     pub async fn promote(&self, id: NodeId) -> Result<(), MembershipError> {
-        self.change(move |raft| async move { membership::promote(&raft, id).await })
+        let exchanger = self.exchanger().clone();
+        self.change(move |raft| async move { membership::promote(&raft, &exchanger, id).await })
             .await
     }
 
     /// Removes a member for good. Its id cannot be used again.
     pub async fn remove(&self, id: NodeId) -> Result<(), MembershipError> {
-        self.change(move |raft| async move { membership::remove(&raft, id).await })
+        let exchanger = self.exchanger().clone();
+        self.change(move |raft| async move { membership::remove(&raft, &exchanger, id).await })
             .await
     }
 

@@ -1,12 +1,15 @@
-//! The first contents of the log of a node that starts from a restored state.
+//! Reads the log of a surviving node, and begins the log of a node that starts from a restored state.
 
 use crate::encoding;
+use crate::log_store::LogStore;
+use crate::machine::Committed;
 use crate::peer::{NodeId, Peer};
+use crate::state_machine::committed;
 use crate::types::{LeaderId, Membership, StoredMembership, Vote};
 use bytes::Bytes;
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
-use steadfast_storage::log::Position;
+use steadfast_storage::log::{Log, Position};
 
 /// The vote and the membership of each founding member of a restored cluster.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -46,4 +49,28 @@ pub fn restored_log(
         vote: encoding::vote_bytes(&vote),
         membership: encoding::stored_membership_bytes(&stored),
     })
+}
+
+/// Returns about 1 MiB of the entries that follow `applied`, whether they are committed or not.
+/// Returns no entries at the end of the log.
+///
+/// # Errors
+/// When the log is damaged, or lacks the entry after `applied`.
+pub fn entries_after(log: &Log, applied: Option<Position>) -> io::Result<Vec<Committed>> {
+    // Positions are ordered by term first: a snapshot supersedes a longer log of an older leader.
+    let Some(last) = log.last().filter(|last| Some(*last) > applied) else {
+        return Ok(Vec::new());
+    };
+    let from = applied.map_or(0, |applied| applied.index + 1);
+    let entries = LogStore::new(log.clone()).read(from, last.index + 1)?;
+    Ok(entries.into_iter().map(committed).collect())
+}
+
+/// Returns the ids of the voters and learners in the membership of a state machine.
+///
+/// # Errors
+/// When the bytes are no membership.
+pub fn member_ids(membership: &[u8]) -> io::Result<BTreeSet<NodeId>> {
+    let stored = encoding::stored_membership(membership)?;
+    Ok(stored.nodes().map(|(id, _)| *id).collect())
 }

@@ -205,7 +205,7 @@ fn check_consecutive(applied: Option<Position>, entries: &[Committed]) -> Result
     Ok(())
 }
 
-fn committed(entry: Entry) -> Committed {
+pub(crate) fn committed(entry: Entry) -> Committed {
     let position = encoding::position(&entry.log_id);
     let content = match entry.payload {
         Payload::Blank => Content::Blank,

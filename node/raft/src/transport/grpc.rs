@@ -1,7 +1,9 @@
 //! Lanes as bidirectional gRPC streams. Only this module of the peer links uses tonic.
 
 use super::listener::Listener;
-use super::{CONNECT_TIMEOUT, LANE_FRAMES, Lane, LinkError, MAX_FRAME_BYTES, Transport, Wire};
+use super::{
+    CONNECT_TIMEOUT, LANE_FRAMES, Lane, LinkError, MAX_FRAME_BYTES, RefusedReason, Transport, Wire,
+};
 use crate::inbound::Inbound;
 use futures::future::BoxFuture;
 use futures::{Stream, StreamExt};
@@ -13,8 +15,9 @@ use steadfast_proto::internal::raft::v1 as proto;
 use tokio::sync::mpsc;
 use tokio_stream::wrappers::ReceiverStream;
 use tonic::codegen::BoxStream;
+use tonic::service::Routes;
 use tonic::transport::{Endpoint, Server};
-use tonic::{Request, Response, Status, Streaming};
+use tonic::{Code, Request, Response, Status, Streaming};
 
 /// A dead connection is noticed after this interval plus the time-out, even when nothing is sent.
 const KEEPALIVE_INTERVAL: Duration = Duration::from_secs(1);
@@ -29,6 +32,7 @@ pub struct GrpcTransport;
 impl Transport for GrpcTransport {
     fn connect(&self, address: &str, _lane: Lane) -> BoxFuture<'static, Result<Wire, LinkError>> {
         let endpoint = Endpoint::from_shared(format!("http://{address}"));
+        let address = address.to_owned();
         Box::pin(async move {
             let unreachable = |error: &dyn std::error::Error| LinkError::Unreachable(text(error));
             let channel = endpoint
@@ -50,7 +54,7 @@ impl Transport for GrpcTransport {
             let response = client
                 .lane(ReceiverStream::new(frames))
                 .await
-                .map_err(|status| LinkError::Unreachable(status.to_string()))?;
+                .map_err(|status| convert_status(&status, &address))?;
             Ok(Wire {
                 sender,
                 receiver: until_error(response.into_inner()),
@@ -59,16 +63,22 @@ impl Transport for GrpcTransport {
     }
 }
 
-/// Returns the error's text with all its causes, because tonic's own text is only "transport
-/// error".
-fn text(error: &dyn std::error::Error) -> String {
-    let mut text = error.to_string();
-    let mut cause = error.source();
-    while let Some(error) = cause {
-        text = format!("{text}: {error}");
-        cause = error.source();
+fn convert_status(status: &Status, address: &str) -> LinkError {
+    if status.code() != Code::Unimplemented {
+        return LinkError::Unreachable(status.to_string());
     }
-    text
+    LinkError::Refused {
+        reason: RefusedReason::Protocol,
+        message: format!("{address} is not a Raft port (7234 by default)"),
+    }
+}
+
+/// Returns the text of the error's root cause, because tonic's own text is only "transport error".
+fn text(mut error: &dyn std::error::Error) -> String {
+    while let Some(cause) = error.source() {
+        error = cause;
+    }
+    error.to_string()
 }
 
 fn until_error(
@@ -107,15 +117,23 @@ pub async fn serve(
 ) -> Result<(), LinkError> {
     let listener = listener.into().on_this_runtime();
     let listener = listener.map_err(|error| LinkError::Unreachable(text(&error)))?;
+    let (id, own) = inbound.own();
+    let wrong_port = format!(
+        "this is the Raft port of node {id}; its gRPC address is {}",
+        own.grpc_address
+    );
+    let refuse =
+        || async move { Status::unimplemented(wrong_port).into_http::<tonic::body::Body>() };
     let service = PeerServiceServer::new(Service(inbound))
         .max_decoding_message_size(MAX_FRAME_BYTES)
         .max_encoding_message_size(MAX_FRAME_BYTES);
+    let routes = Routes::new(service).into_axum_router().fallback(refuse);
     let server = Server::builder()
         .http2_keepalive_interval(Some(KEEPALIVE_INTERVAL))
         .http2_keepalive_timeout(Some(KEEPALIVE_TIMEOUT))
         .initial_stream_window_size(STREAM_WINDOW)
         .initial_connection_window_size(STREAM_WINDOW)
-        .add_service(service)
+        .add_routes(routes.into())
         .serve_with_incoming(listener.incoming());
     // tonic's graceful shutdown would never return, because lanes do not end by themselves.
     tokio::select! {

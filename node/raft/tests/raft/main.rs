@@ -19,6 +19,7 @@ mod distant;
 mod faults;
 mod handshake;
 mod log_store;
+mod majority;
 mod members;
 mod memory;
 mod removed;

@@ -95,7 +95,7 @@ pub enum Command {
     Inspect(inspect::InspectArgs),
     /// Back up a running cluster
     Backup(backup::BackupArgs),
-    /// Create the data directories of a new cluster from a backup
+    /// Create the data directories of a new cluster from a backup or from a surviving node
     Restore(restore::RestoreArgs),
 }
 

@@ -215,6 +215,15 @@ pub fn peer_address(text: &str) -> Result<String, String> {
     Ok(text.to_string())
 }
 
+/// Refuses a name for a new cluster that is empty or blank.
+pub fn check_cluster_name(name: &str) -> Result<(), ConfigError> {
+    if name.trim().is_empty() {
+        let text = "--cluster-name is empty; give a name, or leave the option out";
+        return Err(ConfigError::Contradiction(text.to_owned()));
+    }
+    Ok(())
+}
+
 /// Parses the members of a new cluster: node ids and Raft addresses.
 pub fn initial_members(list: &[String]) -> Result<BTreeMap<u64, String>, ConfigError> {
     let members = member_addresses("--initial-members", list)?;

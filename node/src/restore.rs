@@ -4,12 +4,16 @@
 //! these changes durable, and the other members get the files of this mark. So all members begin with the same
 //! state and the same log position. Their logs are empty and continue from there.
 
+mod survivor;
+
+pub use survivor::{SurvivorError, restore_from_data_dir};
+
 use crate::entropy::Entropy;
 use crate::shard::{StateRecord, View, convert_changes};
 use crate::sizes::Sizes;
 use std::collections::BTreeMap;
 use std::io;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::sync::{Arc, mpsc};
 use std::thread;
 use steadfast_engine::restore::{OpenRuns, new_cluster, void_activities, void_workflow_task};
@@ -26,7 +30,7 @@ use steadfast_storage::state::{
 /// The options of a restore.
 #[derive(Debug, Clone)]
 pub struct RestoreOptions {
-    /// The folder of a finished backup.
+    /// The folder of a finished backup; for [`restore_from_data_dir`], the data directory.
     pub backup: PathBuf,
     /// The folder in which each member gets its data directory, `node-ID`.
     pub out: PathBuf,
@@ -56,8 +60,7 @@ pub struct Restored {
     pub data_dirs: BTreeMap<u64, PathBuf>,
 }
 
-/// Why a restore failed. No node starts from the directories that a failed restore has written:
-/// remove them and try again.
+/// Why a restore failed. A failed restore removes the directories that it has written.
 #[derive(Debug, thiserror::Error)]
 pub enum RestoreError {
     /// A data directory exists already.
@@ -102,10 +105,41 @@ pub fn restore(
     disk: &Arc<dyn Disk>,
     index: &Arc<dyn IndexFactory>,
     entropy: &dyn Entropy,
-    mut options: RestoreOptions,
+    options: RestoreOptions,
 ) -> Result<Restored, RestoreError> {
     let backup = Backup::open(disk.clone(), &options.backup)?;
-    let backed_up_at = backup.manifest().position.ok_or(RestoreError::Empty)?;
+    let data_dirs = new_data_dirs(&**disk, &options)?;
+    let restored = write_data_dirs(disk, index, entropy, options, &backup, data_dirs.clone());
+    if restored.is_err() {
+        data_dirs.values().for_each(|dir| discard(&**disk, dir));
+    }
+    restored
+}
+
+/// Removes a directory that this restore has created. A failure must not hide the restore's result.
+fn discard(disk: &dyn Disk, dir: &Path) {
+    if let Err(error) = disk.remove_dir_all(dir) {
+        tracing::warn!(%error, "cannot remove {}; remove it by hand", dir.display());
+    }
+}
+
+fn check_engine_version(found: u32, newest: u32) -> Result<(), RestoreError> {
+    let oldest = steadfast_engine::OLDEST_ENGINE_VERSION;
+    if (oldest..=newest).contains(&found) {
+        return Ok(());
+    }
+    Err(RestoreError::EngineVersion {
+        found,
+        oldest,
+        newest,
+    })
+}
+
+/// Returns the paths of the members' data directories. Fails if one exists.
+fn new_data_dirs(
+    disk: &dyn Disk,
+    options: &RestoreOptions,
+) -> Result<BTreeMap<u64, PathBuf>, RestoreError> {
     let data_dirs: BTreeMap<u64, PathBuf> = options
         .members
         .keys()
@@ -116,6 +150,18 @@ pub fn restore(
             return Err(RestoreError::Exists(dir.clone()));
         }
     }
+    Ok(data_dirs)
+}
+
+fn write_data_dirs(
+    disk: &Arc<dyn Disk>,
+    index: &Arc<dyn IndexFactory>,
+    entropy: &dyn Entropy,
+    mut options: RestoreOptions,
+    backup: &Backup,
+    data_dirs: BTreeMap<u64, PathBuf>,
+) -> Result<Restored, RestoreError> {
+    let backed_up_at = backup.manifest().position.ok_or(RestoreError::Empty)?;
     let mut first: Option<(State, NewCluster)> = None;
     for (id, peer) in &mut options.members {
         peer.node_uuid = entropy.node_uuid();
@@ -126,7 +172,7 @@ pub fn restore(
         let mut state = State::open(disk, index, &directory)?;
         let begun = match &first {
             None => {
-                state.install(backup.manifest().clone(), &Files::Backup(&backup))?;
+                state.install(backup.manifest().clone(), &Files::Backup(backup))?;
                 let begun = state.begin(entropy, &options)?;
                 first.insert((state, begun)).1.clone()
             }
@@ -223,17 +269,7 @@ impl State {
         options: &RestoreOptions,
     ) -> Result<NewCluster, RestoreError> {
         let before = namespace::meta(&self.view())?;
-        let (oldest, newest) = (
-            steadfast_engine::OLDEST_ENGINE_VERSION,
-            options.engine_version,
-        );
-        if !(oldest..=newest).contains(&before.engine_version) {
-            return Err(RestoreError::EngineVersion {
-                found: before.engine_version,
-                oldest,
-                newest,
-            });
-        }
+        check_engine_version(before.engine_version, options.engine_version)?;
         let mut position = self.store.applied().ok_or(RestoreError::Empty)?;
         position.index += 1;
         let cluster_id = entropy.uuid();

@@ -61,6 +61,21 @@ fn wrong_usage_is_one_line_and_exit_code_2() {
 }
 
 #[test]
+fn an_empty_cluster_name_is_refused() {
+    let dir = tempfile::tempdir().unwrap();
+    let file = dir.path().join("steadfast.toml");
+    // The addresses contradict each other, so that no node starts if the name is accepted.
+    let text = "node-id = 1\ncluster-name = ''\ninitial-members = '1=a:1'\n\
+                advertise-raft-address = 'b:1'\n";
+    std::fs::write(&file, text).unwrap();
+    let (line, code) = refused(&["server", "--config", file.to_str().unwrap()], &[]);
+    assert!(
+        line.contains("--cluster-name is empty") && code == 2,
+        "{line}"
+    );
+}
+
+#[test]
 fn a_file_in_an_encoding_of_windows_is_read_and_another_is_named() {
     let dir = tempfile::tempdir().unwrap();
     let file = dir.path().join("steadfast.toml");

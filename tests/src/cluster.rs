@@ -120,6 +120,23 @@ impl Cluster {
         self.moved.insert(id, dir);
     }
 
+    /// Sets a node's addresses. They take effect at the next start.
+    pub fn set_addresses(&mut self, id: u64, addresses: Addresses) {
+        self.addresses.insert(id, addresses);
+    }
+
+    /// Waits until a node has logged a text.
+    ///
+    /// # Errors
+    /// [`Error::TimedOut`] with the nodes' output.
+    pub async fn wait_for_log(&self, id: u64, text: &str) -> Result<(), Error> {
+        wait_for(READY, async || match self.output(id).contains(text) {
+            true => Ok(()),
+            false => Err(self.late(&format!("node {id} has not logged `{text}`"))),
+        })
+        .await
+    }
+
     /// Sets a node's additional options. They take effect at the next start.
     pub fn set_options(&mut self, id: u64, options: &[&str]) {
         let options = options.iter().map(|option| (*option).to_owned());

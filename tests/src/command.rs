@@ -6,7 +6,7 @@ use serde_json::Value;
 use std::path::Path;
 use std::process::Command;
 use std::time::Duration;
-use steadfast_test_nodes::restore;
+use steadfast_test_nodes::{restore, restore_from_data_dir};
 
 /// The output and the exit code of a command.
 #[derive(Debug)]
@@ -90,6 +90,21 @@ pub async fn steadfast_until_done(args: &[&str], limit: Duration) -> Result<Answ
 }
 
 impl Cluster {
+    /// Runs `steadfast restore --from-data-dir` for this cluster's addresses.
+    ///
+    /// # Errors
+    /// [`Error`] when the command cannot be run.
+    pub async fn restore_from_data_dir(
+        &self,
+        dir: &Path,
+        fenced: &[u64],
+        out: &Path,
+    ) -> Result<Answer, Error> {
+        let nodes: Vec<_> = self.nodes().collect();
+        let command = restore_from_data_dir("test", dir, fenced, out, &nodes);
+        steadfast(&command.iter().map(String::as_str).collect::<Vec<_>>()).await
+    }
+
     /// Creates the data directories of a new cluster from a backup, for this cluster's addresses.
     ///
     /// # Errors

@@ -1,5 +1,8 @@
 //! Backs up a cluster under load, and restores a new cluster from the backup.
 
+#[path = "backup/survivor.rs"]
+mod survivor;
+
 use prost::bytes::Bytes;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -271,7 +274,7 @@ async fn a_restored_cluster_has_all_that_was_acknowledged_before_the_backup_and_
     let made = steadfast(&make).await?.succeeded()?.json()?;
     assert_eq!(made["node_id"], follower, "the node that was asked gave it");
     let refused = steadfast(&make).await?.refused()?;
-    assert!(refused.contains("not empty"), "{refused}");
+    assert!(refused.contains("choose an empty folder"), "{refused}");
 
     stop.store(true, Ordering::Relaxed);
     let started = during
@@ -347,9 +350,32 @@ async fn what_is_no_backup_is_refused_in_one_line() -> Result<(), Error> {
     assert!(line.contains("no backup was finished there"), "{line}");
     let line = restore("1=a:1,2=b:1").await?;
     assert!(line.contains("1, 3 or 5"), "{line}");
+    let line = restore("1=a:1,2=a:2,3=a:3").await?;
+    assert!(line.contains("a:7233 would be used twice"), "{line}");
     let backup = ["backup", "--address", "127.0.0.1:1", "--out", &out];
     let line = steadfast(&backup).await?.refused()?;
     assert!(line.contains("cannot connect"), "{line}");
     assert!(!folder.path().join("out").exists(), "nothing was made");
+    Ok(())
+}
+
+#[tokio::test]
+async fn a_failed_restore_leaves_no_data_directory() -> Result<(), Error> {
+    let cluster = Cluster::start(1).await?;
+    let (backup, out) = (
+        cluster.folder().join("backup"),
+        cluster.folder().join("out"),
+    );
+    let (address, to) = (&cluster.addresses(1).grpc, backup.display().to_string());
+    steadfast(&["backup", "--address", address, "--out", &to])
+        .await?
+        .succeeded()?;
+    for file in std::fs::read_dir(&backup)?.flatten() {
+        if file.file_name() != "MANIFEST" {
+            std::fs::write(file.path(), "cut")?;
+        }
+    }
+    assert!(cluster.restore(&backup, &out).await.is_err());
+    assert_eq!(std::fs::read_dir(&out)?.count(), 0);
     Ok(())
 }

@@ -65,6 +65,12 @@ pub fn run(args: BackupArgs) -> Result<(), Failure> {
 }
 
 async fn make(args: BackupArgs) -> Result<(), Failure> {
+    if std::fs::read_dir(&args.out).is_ok_and(|mut files| files.next().is_some()) {
+        return Err(Failure::failed(format!(
+            "{} is not empty, and nothing in it was changed; choose an empty folder",
+            args.out.display()
+        )));
+    }
     let (mut near, status) = ask_any(&args.address).await?;
     let mut leader = leader_of(&mut near, &status).await?;
     let index = take_mark(&mut leader).await?;
@@ -105,7 +111,7 @@ async fn take_mark(leader: &mut Admin) -> Result<u64, Failure> {
     match timeout(BEGIN_LIMIT, leader.take_mark(admin::TakeMarkRequest {})).await {
         Ok(Ok(answer)) => Ok(answer.into_inner().index),
         Ok(Err(status)) => Err(Failure::failed(format!(
-            "the leader cannot prepare the backup: {}",
+            "the leader cannot prepare the backup: {}; see `steadfast cluster health`",
             status.message()
         ))),
         Err(_) => Err(Failure::failed("the leader does not answer")),

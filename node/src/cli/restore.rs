@@ -1,18 +1,23 @@
-//! `steadfast restore`: creates the data directories of a new cluster from a backup.
+//! `steadfast restore`: creates the data directories of a new cluster from a backup, or from the data
+//! directory of a surviving node.
+
+mod start_command;
 
 use crate::cli::server::host_with_port_of;
 use crate::cli::{Failure, Output, say};
 use crate::config::{self, ConfigError};
-use crate::entropy::OsEntropy;
 use crate::node::Environment;
-use crate::restore::{RestoreOptions, Restored, restore};
-use std::collections::BTreeMap;
+use crate::restore::{RestoreOptions, Restored, restore, restore_from_data_dir};
+use start_command::start_command;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
 use steadfast_engine::ENGINE_VERSION;
 use steadfast_raft::Peer;
+use steadfast_storage::directory::IDENTITY;
 
 /// The addresses on which a node listens by default.
 const GRPC_ADDRESS: &str = "0.0.0.0:7233";
+const RAFT_ADDRESS: &str = "0.0.0.0:7234";
 const HTTP_ADDRESS: &str = "0.0.0.0:8233";
 
 /// Options of `steadfast restore`.
@@ -20,7 +25,18 @@ const HTTP_ADDRESS: &str = "0.0.0.0:8233";
 pub struct RestoreArgs {
     /// Read the backup in this folder
     #[arg(long, env = "STEADFAST_BACKUP", value_name = "DIR")]
-    pub backup: PathBuf,
+    pub backup: Option<PathBuf>,
+    /// Instead of a backup, read the state and the whole log of a stopped node; they do not change
+    #[arg(long, env = "STEADFAST_FROM_DATA_DIR", value_name = "DIR")]
+    pub from_data_dir: Option<PathBuf>,
+    /// With --from-data-dir: confirm that the other members of the old cluster never start again
+    #[arg(
+        long,
+        env = "STEADFAST_I_HAVE_FENCED",
+        value_delimiter = ',',
+        value_name = "ID,ID"
+    )]
+    pub i_have_fenced: Vec<u64>,
     /// Write the data directories node-1, node-2, … into this folder; copy each to its machine
     #[arg(long, env = "STEADFAST_OUT", value_name = "DIR")]
     pub out: PathBuf,
@@ -101,25 +117,64 @@ impl RestoreArgs {
     }
 }
 
-/// Restores a backup and prints how to start the nodes.
+/// Refuses an address that is used twice. The addresses of a member cannot be corrected later.
+fn check_addresses(members: &BTreeMap<u64, Peer>) -> Result<(), ConfigError> {
+    let mut used = BTreeSet::new();
+    let mut addresses = members
+        .values()
+        .flat_map(|peer| [&peer.raft_address, &peer.grpc_address, &peer.http_address]);
+    match addresses.find(|address| !used.insert(*address)) {
+        None => Ok(()),
+        Some(address) => Err(ConfigError::Contradiction(format!(
+            "{address} would be used twice; give each member its own ports with \
+             --member-grpc-addresses and --member-http-addresses"
+        ))),
+    }
+}
+
+/// Creates the data directories and prints how to start the nodes.
 pub fn run(args: &RestoreArgs) -> Result<(), Failure> {
+    let source = match (&args.backup, &args.from_data_dir) {
+        (Some(backup), None) if backup.join(IDENTITY).exists() => {
+            return Err(Failure::failed(format!(
+                "{} is a node's data directory; use --from-data-dir instead of --backup",
+                backup.display()
+            )));
+        }
+        (Some(source), None) | (None, Some(source)) => source.clone(),
+        (Some(_), Some(_)) | (None, None) => {
+            let text = "give either --backup or --from-data-dir; see --help";
+            return Err(Failure::Usage(text.to_owned()));
+        }
+    };
     let members = args.members()?;
+    check_addresses(&members)?;
+    config::check_cluster_name(&args.cluster_name)?;
     let environment = Environment::real().map_err(Failure::failed)?;
-    let entropy = OsEntropy::new().map_err(Failure::failed)?;
     let options = RestoreOptions {
-        backup: args.backup.clone(),
+        backup: source,
         out: args.out.clone(),
         cluster_name: args.cluster_name.clone(),
-        members,
+        members: members.clone(),
         engine_version: args.test_engine_version.unwrap_or(ENGINE_VERSION),
     };
-    let restored = restore(&environment.disk, &environment.index, &entropy, options)
-        .map_err(Failure::failed)?;
-    print_result(args, &restored);
+    let restored = if args.from_data_dir.is_some() {
+        let fenced = args.i_have_fenced.iter().copied().collect();
+        restore_from_data_dir(&environment, options, &fenced).map_err(Failure::failed)?
+    } else {
+        let Environment {
+            disk,
+            index,
+            entropy,
+            ..
+        } = &environment;
+        restore(disk, index, &**entropy, options).map_err(Failure::failed)?
+    };
+    print_result(args, &members, &restored);
     Ok(())
 }
 
-fn print_result(args: &RestoreArgs, restored: &Restored) {
+fn print_result(args: &RestoreArgs, members: &BTreeMap<u64, Peer>, restored: &Restored) {
     if args.output == Output::Json {
         let dirs: BTreeMap<String, String> = restored
             .data_dirs
@@ -130,28 +185,29 @@ fn print_result(args: &RestoreArgs, restored: &Restored) {
             "cluster_id": restored.cluster_id,
             "from_cluster_id": restored.from_cluster_id,
             "index": restored.position.index,
+            "from_index": restored.backed_up_at.index,
             "open_runs": restored.open_runs,
             "data_dirs": dirs,
         });
         return say(&json.to_string());
     }
+    let source = match args.from_data_dir {
+        Some(_) => "a node",
+        None => "the backup",
+    };
     say(&format!(
-        "restored cluster {} from the backup of cluster {} at log entry {}; {} workflows continue",
+        "restored cluster {} from {source} of cluster {} at log entry {}; {} workflows continue",
         restored.cluster_id,
         restored.from_cluster_id,
         restored.backed_up_at.index,
         restored.open_runs
     ));
-    let members = args.initial_members.join(",");
-    let name = match args.cluster_name.as_str() {
-        "steadfast" => String::new(),
-        name => format!(" --cluster-name {name}"),
-    };
+    if args.from_data_dir.is_some() {
+        say("changes that the old cluster acknowledged without that node are missing");
+    }
     say("copy each data directory to its machine, then start the nodes:");
     for (id, dir) in &restored.data_dirs {
-        say(&format!(
-            "  steadfast server --node-id {id} --data-dir {}{name} --initial-members {members}",
-            dir.display()
-        ));
+        let command = start_command(*id, dir, &args.cluster_name, members);
+        say(&format!("  {command}"));
     }
 }

@@ -161,6 +161,10 @@ impl ServerArgs {
                 self.data_dir.display()
             ));
         }
+        // Earlier releases accepted an empty name. Their clusters must still start and grow.
+        if !holds_a_node && self.join.is_none() {
+            config::check_cluster_name(&self.cluster_name)?;
+        }
         let advertise_raft_address = match (
             &self.advertise_raft_address,
             initial_members.get(&node_id),
@@ -226,7 +230,7 @@ pub(crate) fn host_with_port_of(address: &str, listens: &str) -> String {
     }
 }
 
-fn is_loopback(address: &str) -> bool {
+pub(crate) fn is_loopback(address: &str) -> bool {
     let Ok((host, _)) = config::host_and_port(address) else {
         return false;
     };

@@ -9,8 +9,10 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use uuid::Uuid;
 
-const LOCK: &str = "LOCK";
-const IDENTITY: &str = "IDENTITY";
+/// The file that the process of a node locks.
+pub const LOCK: &str = "LOCK";
+/// The file that holds the [`Identity`].
+pub const IDENTITY: &str = "IDENTITY";
 const IDENTITY_NEW: &str = "IDENTITY.new";
 /// This file exists once the log has held something. An empty log then means that the log was lost.
 const LOG_BEGUN: &str = "LOG-BEGUN";
@@ -18,7 +20,7 @@ const TITLE: &str = "steadfast data directory";
 /// Limits the read of the identity file, which may be damaged or foreign.
 const MAX_IDENTITY_BYTES: u64 = 64 << 10;
 
-/// The node and the cluster that a data directory belongs to. Written once.
+/// The node and the cluster that a data directory belongs to.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Identity {
     /// Name of the cluster. The cluster's id is created by the first leader and stored in the
@@ -189,6 +191,16 @@ impl Directory {
             None => write_identity(self.disk.as_ref(), &self.dir, &wanted, FORMATS.newest())?,
         }
         Ok(self.identity.get_or_insert(wanted))
+    }
+
+    /// Replaces the identity, durably. Call this only while the directory has never held a vote or
+    /// an entry. `wanted` needs a new uuid, because other nodes may have seen the old one.
+    ///
+    /// # Errors
+    /// When the disk fails.
+    pub fn reassign(&mut self, wanted: Identity) -> Result<&Identity, DirectoryError> {
+        write_identity(self.disk.as_ref(), &self.dir, &wanted, FORMATS.newest())?;
+        Ok(self.identity.insert(wanted))
     }
 
     /// Returns a value that can record that the log holds something.

@@ -5,7 +5,9 @@ mod options;
 mod process;
 mod usage;
 
-pub use options::{Addresses, dev, free_ports, members, proxy, restore, server};
+pub use options::{
+    Addresses, dev, free_ports, members, proxy, restore, restore_from_data_dir, server,
+};
 pub use process::{Process, write_into};
 pub use rustix::process::Signal;
 pub use usage::{bytes_in, cpu_ms, metric, rss_kib};

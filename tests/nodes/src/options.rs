@@ -91,10 +91,34 @@ pub fn restore(
     out: &Path,
     nodes: &[(u64, &Addresses)],
 ) -> Vec<String> {
+    restore_from(cluster_name, "--backup", backup, out, nodes)
+}
+
+/// Does the same for the data directory of a stopped node. `fenced` are the other old members.
+#[must_use]
+pub fn restore_from_data_dir(
+    cluster_name: &str,
+    data_dir: &Path,
+    fenced: &[u64],
+    out: &Path,
+    nodes: &[(u64, &Addresses)],
+) -> Vec<String> {
+    let mut command = restore_from(cluster_name, "--from-data-dir", data_dir, out, nodes);
+    command.extend(fenced.iter().map(|id| format!("--i-have-fenced={id}")));
+    command
+}
+
+fn restore_from(
+    cluster_name: &str,
+    option: &str,
+    source: &Path,
+    out: &Path,
+    nodes: &[(u64, &Addresses)],
+) -> Vec<String> {
     let list = |address: fn(&Addresses) -> &str| members(nodes.iter().copied(), address);
     let options = [
         ("--cluster-name", cluster_name.to_owned()),
-        ("--backup", backup.display().to_string()),
+        (option, source.display().to_string()),
         ("--out", out.display().to_string()),
         ("--initial-members", list(|node| &node.raft)),
         ("--member-grpc-addresses", list(|node| &node.grpc)),

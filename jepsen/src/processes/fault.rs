@@ -113,6 +113,7 @@ faults! {
     SlowConsumer "slow-consumer" Need::Nothing, "a client asks for much and reads nothing";
     RollingUpgrade "rolling-upgrade" Need::NextVersion, "one node after the other gets a newer program, then the cluster its rules";
     RestoredBackup "restored-backup" Need::Nothing, "at the end, all nodes are killed, and a cluster made of a backup is read";
+    LostMajority "lost-majority" Need::Nothing, "at the end, all disks but that of one follower are lost, and a cluster made of it is read";
 }
 
 impl Fault {
@@ -156,6 +157,12 @@ impl Fault {
                     | Fault::RollingRestart
                     | Fault::RollingUpgrade
             )
+    }
+
+    /// Returns whether the fault replaces the cluster, and so happens after all others.
+    #[must_use]
+    pub fn comes_last(self) -> bool {
+        matches!(self, Fault::RestoredBackup | Fault::LostMajority)
     }
 
     /// Returns whether the fault makes a clock wrong.

@@ -385,8 +385,8 @@ impl Nemesis {
             Fault::KillClients => Ok(self.kill_clients()),
             Fault::SlowConsumer => Ok(self.slow_consumer()),
             Fault::RollingUpgrade => self.upgrade_all().await,
-            // This fault happens after all others.
-            Fault::RestoredBackup => Ok(None),
+            // These faults happen after all others.
+            Fault::RestoredBackup | Fault::LostMajority => Ok(None),
         }
     }
 }

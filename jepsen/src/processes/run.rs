@@ -74,7 +74,7 @@ pub async fn run(options: &RunOptions) -> Result<bool, TestMachineError> {
     std::fs::create_dir_all(&scratch).map_err(io(scratch.display().to_string()))?;
     let mut machine = Machine::probe(&scratch, &options.binary)?;
     let mut chance = ChaCha8Rng::seed_from_u64(options.seed);
-    let (mut faults, skipped) = choose(options, &machine, &mut chance);
+    let (faults, skipped) = choose(options, &machine, &mut chance);
     if !faults.iter().any(|fault| fault.need() == Need::FakeTime) {
         machine.fake_time = Err("no fault needs it".into());
     }
@@ -101,17 +101,14 @@ pub async fn run(options: &RunOptions) -> Result<bool, TestMachineError> {
     let transport = Transport::Channels(cluster.channels.clone());
     let caller = Caller::new(chance.random(), transport, HABITS, &trace);
     let callers = Callers::start(caller, CLIENTS, WORKERS, until.into());
-    // This fault always comes last.
-    let before = faults.len();
-    faults.retain(|fault| *fault != Fault::RestoredBackup);
-    let restores = faults.len() < before;
+    let (last, faults): (Vec<_>, _) = faults.into_iter().partition(|fault| fault.comes_last());
     let mut nemesis = Nemesis::new(cluster, callers, faults, chance, began);
     let mut evidence = Evidence {
         lasted: options.lasts,
         ..Evidence::default()
     };
     if result.is_ok() {
-        result = collect_evidence(&mut nemesis, until, options, restores, &mut evidence).await;
+        result = collect_evidence(&mut nemesis, until, options, &last, &mut evidence).await;
     }
     gather(&nemesis, &mut evidence, &mut record, &options.out);
     record.judge(result, &evidence, &options.require);
@@ -168,15 +165,24 @@ async fn collect_evidence(
     nemesis: &mut Nemesis,
     until: Instant,
     options: &RunOptions,
-    restores: bool,
+    last: &[Fault],
     evidence: &mut Evidence,
 ) -> Result<(), Failure> {
     nemesis.watch_nodes(WARM_UP).await?;
     nemesis.run(until).await?;
     nemesis.mend().await?;
+    let loses_majority = last.contains(&Fault::LostMajority);
+    if loses_majority {
+        nemesis.lose_minority().await?;
+    }
     check_liveness(nemesis).await?;
     nemesis.callers.end();
-    if restores {
+    if loses_majority {
+        nemesis
+            .restore_from_survivor(&options.binary, &options.out)
+            .await?;
+    }
+    if last.contains(&Fault::RestoredBackup) {
         nemesis.restore(&options.binary, &options.out).await?;
     }
     let caller = nemesis.callers.caller.fork(0);

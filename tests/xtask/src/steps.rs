@@ -120,7 +120,7 @@ fn jepsen_steps() -> Vec<Step> {
     const RUNS: [(&str, &str); 4] = [
         (
             "processes",
-            "kill-leader,pause-leader,kill-all,transfer-storm,rolling-upgrade",
+            "kill-leader,pause-leader,kill-all,transfer-storm,rolling-upgrade,lost-majority",
         ),
         (
             "network",

@@ -1,6 +1,6 @@
-//! Injects the last fault of a run. Backs up the cluster, kills all nodes, and replaces them with a
-//! cluster that is restored from the backup. No call is under way then, so the backup must contain
-//! everything that was ever acknowledged.
+//! Injects the last faults of a run. Each kills all nodes, and replaces them with a restored cluster:
+//! from a backup, or from the only disk that is left. No call is under way then, so the new cluster
+//! must contain everything that was ever acknowledged.
 
 use super::{Event, Failure, Nemesis};
 use crate::evidence::Violation;
@@ -8,7 +8,8 @@ use crate::processes::cluster::READY;
 use crate::processes::fault::Fault;
 use crate::processes::{TestMachineError, tool};
 use std::path::Path;
-use steadfast_test_nodes::restore;
+use std::time::Duration;
+use steadfast_test_nodes::{restore, restore_from_data_dir};
 
 fn failed(what: &str) -> impl FnOnce(TestMachineError) -> Failure {
     let what = what.to_owned();
@@ -33,14 +34,87 @@ impl Nemesis {
         let to = backup.to_string_lossy();
         tool(&[&binary, "backup", "--address", &address, "--out", &to])
             .map_err(failed("backup"))?;
-        for at in &places {
-            self.cluster.hosts[*at].may_end = true;
-            self.cluster.hosts[*at].kill()?;
-            self.cluster.hosts[*at].disk.wipe()?;
+        for at in places {
+            self.destroy(at)?;
         }
-        let members = self.make(&places, &binary, &backup, &restored)?;
+        let command = restore("jepsen", &backup, &restored, &self.cluster.nodes());
+        let members = self.start_restored(&binary, command, &restored).await?;
+        let what = format!("all were killed, and {members} made of a backup");
+        self.record(Fault::RestoredBackup, from, what)
+    }
+
+    /// Destroys as many followers as the cluster tolerates. From here on, every commit needs each of
+    /// the other nodes.
+    pub(in crate::processes) async fn lose_minority(&mut self) -> Result<(), Failure> {
+        self.wait_for_leader().await?;
+        for at in self.followers().into_iter().take(self.minority()) {
+            self.destroy(at)?;
+        }
+        Ok(())
+    }
+
+    /// Destroys all other nodes but one follower, and restores the cluster from that follower's disk.
+    /// Its log ends with entries that it does not know to be committed.
+    pub(in crate::processes) async fn restore_from_survivor(
+        &mut self,
+        binary: &Path,
+        out: &Path,
+    ) -> Result<(), Failure> {
+        let from = self.began.elapsed();
+        let Some(survivor) = self.follower() else {
+            return Err(Violation::new("nodes_run", "no follower is left").into());
+        };
+        self.cluster.hosts[survivor].kill()?;
+        let mut lost = Vec::new();
+        for at in self.cluster.occupied_hosts() {
+            if at != survivor {
+                self.destroy(at)?;
+                lost.extend(self.cluster.hosts[at].node);
+            }
+        }
+        let (data, restored) = (
+            self.cluster.hosts[survivor].disk.data_dir(),
+            out.join("survived"),
+        );
+        let command =
+            restore_from_data_dir("jepsen", &data, &lost, &restored, &self.cluster.nodes());
+        let members = self
+            .start_restored(&binary.to_string_lossy(), command, &restored)
+            .await?;
+        let what =
+            format!("nodes {lost:?} lost their disks, and {members} were made of the last one");
+        self.record(Fault::LostMajority, from, what)
+    }
+
+    /// Kills the node of a host and deletes its data. The host keeps the id for the restored node.
+    fn destroy(&mut self, at: usize) -> Result<(), Failure> {
+        let node = self.cluster.hosts[at].node;
+        self.cluster.forget(at)?;
+        self.cluster.hosts[at].node = node;
+        Ok(())
+    }
+
+    /// Runs the restore `command`, copies the data from `restored` to the disks, and waits until the
+    /// nodes serve. Returns the new members.
+    async fn start_restored(
+        &mut self,
+        binary: &str,
+        command: Vec<String>,
+        restored: &Path,
+    ) -> Result<String, Failure> {
+        let places = self.cluster.occupied_hosts();
+        let members = self.cluster.reset_founders();
+        let version = self.cluster.hosts[places[0]].engine_version.to_string();
+        let mut words = vec![binary];
+        words.extend(command.iter().map(String::as_str));
+        words.extend(["--test-engine-version", &version]);
+        tool(&words).map_err(failed("restore"))?;
         for at in &places {
-            let node = self.cluster.hosts[*at].node.unwrap_or_default();
+            let host = &self.cluster.hosts[*at];
+            let node = host.node.unwrap_or_default();
+            let (made, data) = (restored.join(format!("node-{node}")), host.disk.data_dir());
+            host.disk.wipe()?;
+            tool(&["cp", "-a", &made.to_string_lossy(), &data.to_string_lossy()])?;
             self.cluster.start_node(*at, node)?;
         }
         for at in &places {
@@ -50,41 +124,20 @@ impl Nemesis {
                 return Err(Violation::new("nodes_start", format!("node {node}: {words}")).into());
             }
         }
-        let fault = Fault::RestoredBackup.name();
+        Ok(members)
+    }
+
+    fn record(&mut self, fault: Fault, from: Duration, what: String) -> Result<(), Failure> {
+        let fault = fault.name();
         *self.happened.entry(fault.to_owned()).or_default() += 1;
         let event = Event {
             from,
             to: self.began.elapsed(),
             fault,
-            what: format!("all were killed, and {members} made of a backup"),
+            what,
         };
         crate::processes::run::print_event(&event);
         self.events.push(event);
         self.check_nodes()
-    }
-
-    /// Creates the new nodes' data from the backup and copies it to their disks. Returns the new
-    /// members.
-    fn make(
-        &mut self,
-        places: &[usize],
-        binary: &str,
-        backup: &Path,
-        restored: &Path,
-    ) -> Result<String, Failure> {
-        let members = self.cluster.reset_founders();
-        let version = self.cluster.hosts[places[0]].engine_version.to_string();
-        let mut command = vec![binary.to_owned()];
-        command.extend(restore("jepsen", backup, restored, &self.cluster.nodes()));
-        command.extend(["--test-engine-version".to_owned(), version]);
-        let words: Vec<&str> = command.iter().map(String::as_str).collect();
-        tool(&words).map_err(failed("restore"))?;
-        for at in places {
-            let host = &self.cluster.hosts[*at];
-            let made = restored.join(format!("node-{}", host.node.unwrap_or_default()));
-            let (made, data) = (made.to_string_lossy(), host.disk.data_dir());
-            tool(&["cp", "-a", &made, &data.to_string_lossy()])?;
-        }
-        Ok(members)
     }
 }

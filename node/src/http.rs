@@ -6,9 +6,10 @@ mod start_page;
 pub use leader_probe::LeaderProbe;
 pub use start_page::StartPage;
 
+use crate::telemetry::Page;
 use axum::Router;
 use axum::extract::{Request, State};
-use axum::http::{StatusCode, header};
+use axum::http::{HeaderMap, StatusCode, header};
 use axum::middleware::{Next, from_fn_with_state};
 use axum::response::{IntoResponse, Response};
 use axum::routing::get;
@@ -52,6 +53,10 @@ pub trait Health: Send + Sync + Debug + 'static {
     /// Resolves to true after a successful linearizable read, and to false when none is possible. A
     /// follower asks the leader if `through_leader` is set, and otherwise returns false.
     fn can_read(&self, through_leader: bool) -> Pin<Box<dyn Future<Output = bool> + Send + '_>>;
+    /// Returns the known reasons why the node may not serve, one sentence each.
+    fn problems(&self) -> Vec<String> {
+        Vec::new()
+    }
     /// Returns all metrics in Prometheus' text format.
     fn metrics(&self) -> String;
 }
@@ -63,7 +68,9 @@ pub async fn serve(
     start: StartPage,
     stop: CancellationToken,
 ) -> io::Result<()> {
+    let grpc_address = start.client_address.clone();
     let pages = Router::new()
+        .fallback(|headers: HeaderMap| async move { not_found(&headers, &grpc_address) })
         .route("/", get(start_page::show).with_state(start))
         .route("/health/live", get(|| async { "live\n" }))
         .route("/health/ready", get(ready))
@@ -98,21 +105,29 @@ async fn catch_panic(State(watchdog): State<Watchdog>, request: Request, page: N
     answer.unwrap_or_else(|| StatusCode::INTERNAL_SERVER_ERROR.into_response())
 }
 
+/// Answers a request for an unknown page. A gRPC client learns the address that it needs.
+fn not_found(headers: &HeaderMap, grpc_address: &str) -> Response {
+    let kind = headers.get(header::CONTENT_TYPE);
+    if !kind.is_some_and(|kind| kind.as_bytes().starts_with(b"application/grpc")) {
+        return StatusCode::NOT_FOUND.into_response();
+    }
+    let message = format!("this is the HTTP port; the gRPC address is {grpc_address}");
+    tonic::Status::unimplemented(message).into_http()
+}
+
 async fn is_ready(health: &Arc<dyn Health>, through_leader: bool) -> bool {
     timeout(READY_LIMIT, health.can_read(through_leader))
         .await
         .unwrap_or(false)
 }
 
-async fn ready(State(health): State<Arc<dyn Health>>) -> (StatusCode, &'static str) {
+async fn ready(State(health): State<Arc<dyn Health>>) -> (StatusCode, String) {
     if is_ready(&health, true).await {
-        (StatusCode::OK, "ready\n")
-    } else {
-        (
-            StatusCode::SERVICE_UNAVAILABLE,
-            "not ready: no linearizable reads now\n",
-        )
+        return (StatusCode::OK, "ready\n".to_owned());
     }
+    let mut lines = vec!["not ready: no linearizable reads now".to_owned()];
+    lines.extend(health.problems());
+    (StatusCode::SERVICE_UNAVAILABLE, lines.join("\n") + "\n")
 }
 
 async fn leader(State(health): State<Arc<dyn Health>>) -> Response {
@@ -137,8 +152,10 @@ async fn answer(health: &Arc<dyn Health>, through_leader: bool) -> Response {
 }
 
 async fn metrics(State(health): State<Arc<dyn Health>>) -> impl IntoResponse {
+    let mut readiness = Page::default();
+    readiness.gauge("ready", u64::from(is_ready(&health, true).await));
     (
         [(header::CONTENT_TYPE, "text/plain; version=0.0.4")],
-        health.metrics(),
+        health.metrics() + &readiness.done(),
     )
 }

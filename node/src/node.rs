@@ -234,9 +234,8 @@ impl Node {
 
         // 2. The data directory: takes its lock, and ties the directory to this node's identity.
         let mut directory = Directory::open(environment.disk.clone(), &options.data_dir)?;
-        let identity = directory
-            .establish(identity(&options, &*environment.entropy))?
-            .clone();
+        let wanted = identity(&options, &*environment.entropy);
+        let identity = begin::establish(&mut directory, wanted, &environment)?;
 
         // 3. Log and state.
         let (log, writer, recovered) = Log::open(
@@ -328,7 +327,7 @@ impl Node {
         });
         if let Some(listener) = http_listener {
             let health = Arc::new(NodeHealth::new(
-                options.node_id,
+                raft.clone(),
                 shard.clone(),
                 counters,
                 ports,

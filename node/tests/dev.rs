@@ -258,6 +258,30 @@ fn nodes_log_at_the_level_of_the_command() {
 }
 
 #[test]
+fn a_cluster_that_exists_warns_of_the_initial_settings_that_it_lacks() {
+    let dir = tempfile::tempdir().unwrap();
+    let ignored = |options: &[&str]| {
+        let mut command = dev_command(dir.path(), 0);
+        let mut dev = Dev::start(dir.path(), command.args(["--nodes", "1"]).args(options));
+        dev.ready();
+        dev.stop(Signal::INT);
+        let mut lines = dev.process.lines_to_end();
+        lines.retain(|line| line.contains("is ignored"));
+        lines
+    };
+    let options = [
+        "--dynamic-config-value=limit.historyCount.error=77",
+        "--dynamic-config-value=limit.blobSize.error=5000",
+        "--namespace=shop",
+        "--search-attribute=Color=Keyword",
+    ];
+    assert_eq!(ignored(&options[..1]), [""; 0]);
+    let lines = ignored(&options);
+    assert_eq!(lines.len(), 3, "{lines:?}");
+    assert!(lines[0].contains("limit.blobSize.error"), "{lines:?}");
+}
+
+#[test]
 fn an_ephemeral_cluster_leaves_nothing() {
     let dir = tempfile::tempdir().unwrap();
     let files = || std::fs::read_dir(dir.path()).unwrap().count();
@@ -266,7 +290,7 @@ fn an_ephemeral_cluster_leaves_nothing() {
     let mut dev = Dev::start(dir.path(), command.env("TMPDIR", dir.path()));
     let serves = dev
         .process
-        .wait_for_line("steadfast dev: 1 nodes serve", LIMIT);
+        .wait_for_line("steadfast dev: 1 node serves", LIMIT);
     serves.unwrap();
     assert_eq!(files(), 1);
     dev.stop(Signal::INT);

@@ -1,6 +1,6 @@
 //! Tests that the commands in the documents are valid.
 
-use clap::Parser;
+use clap::{CommandFactory, Parser};
 use steadfast::cli::Cli;
 
 const DOCUMENTS: [(&str, &str); 4] = [
@@ -37,4 +37,14 @@ fn a_user_can_copy_each_command_from_the_documents() {
         }
     }
     assert!(commands > 10, "the documents have {commands} commands");
+}
+
+#[test]
+fn the_documents_name_each_cluster_command() {
+    let cli = Cli::command();
+    for action in cli.find_subcommand("cluster").unwrap().get_subcommands() {
+        let command = format!("steadfast cluster {}", action.get_name());
+        let named = DOCUMENTS.iter().any(|(_, text)| text.contains(&command));
+        assert!(named, "no document names `{command}`");
+    }
 }

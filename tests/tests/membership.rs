@@ -1,5 +1,10 @@
 //! Adds and removes members and transfers the leadership under load, with an operator's commands.
 
+#[path = "membership/majority.rs"]
+mod majority;
+#[path = "membership/mistakes.rs"]
+mod mistakes;
+
 use serde_json::Value;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};

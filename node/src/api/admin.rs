@@ -19,6 +19,10 @@ use tonic::{Request, Response, Status};
 pub trait Admin: std::fmt::Debug + Send + Sync + 'static {
     /// Returns what this node knows of the cluster.
     async fn status(&self) -> wire::StatusResponse;
+    /// Asks the other members, and returns whether the cluster serves through this node.
+    async fn health(&self) -> wire::HealthResponse {
+        wire::HealthResponse::default()
+    }
     /// Adds a learner.
     ///
     /// # Errors
@@ -102,6 +106,13 @@ impl AdminService for AdminApi {
         _: Request<wire::StatusRequest>,
     ) -> Result<Response<wire::StatusResponse>, Status> {
         Ok(Response::new(self.admin.status().await))
+    }
+
+    async fn health(
+        &self,
+        _: Request<wire::HealthRequest>,
+    ) -> Result<Response<wire::HealthResponse>, Status> {
+        Ok(Response::new(self.admin.health().await))
     }
 
     async fn add_member(

@@ -1,6 +1,8 @@
 //! `steadfast cluster`: shows a running cluster, and changes its members.
 
 mod dynamic_config;
+mod status;
+mod survey;
 
 pub use dynamic_config::ConfigAction;
 
@@ -10,13 +12,17 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 use steadfast_proto::internal::admin::v1 as admin;
 use steadfast_proto::internal::admin::v1::admin_service_client::AdminServiceClient;
-use tokio::time::timeout;
+use survey::Survey;
+use tokio::time::{Instant, sleep, timeout};
 use tonic::transport::{Channel, Endpoint};
 
 /// A node that does not answer within this time is shown as unreachable.
 const ASK_LIMIT: Duration = Duration::from_secs(3);
 /// A change of membership has to be committed twice and may wait for an election.
 const CHANGE_LIMIT: Duration = Duration::from_secs(30);
+/// A command that needs the leader waits this long for an election.
+const ELECTION_LIMIT: Duration = Duration::from_secs(5);
+const ELECTION_POLL: Duration = Duration::from_millis(200);
 
 /// Options of `steadfast cluster`.
 #[derive(Debug, Clone, clap::Args)]
@@ -39,6 +45,12 @@ pub struct ClusterArgs {
 pub enum Action {
     /// Show the leader, the term, and the progress of each node
     Status,
+    /// Check whether the cluster serves; the exit code is 1 if it does not
+    Health {
+        /// Also fail if the cluster serves but has a problem, such as an unreachable node
+        #[arg(long, env = "STEADFAST_STRICT")]
+        strict: bool,
+    },
     /// List the members and their addresses
     Members,
     /// Add a new node as a learner, if the node itself cannot reach the cluster with --join
@@ -136,7 +148,10 @@ pub fn run(args: ClusterArgs) -> Result<(), Failure> {
 async fn act(args: ClusterArgs) -> Result<(), Failure> {
     let (mut near, status) = ask_any(&args.address).await?;
     match args.action {
-        Action::Status => show_status(complete(status).await, args.output),
+        Action::Status => status::show(&Survey::take(near, status).await, args.output),
+        Action::Health { strict } => {
+            status::check(&Survey::take(near, status).await, strict, args.output)
+        }
         Action::Members => show_members(&status, args.output),
         Action::Digest => digest(&status, args.output).await,
         Action::Config(action) => {
@@ -238,6 +253,9 @@ async fn ask(address: &str) -> Result<(Admin, admin::StatusResponse), Failure> {
     let asked = timeout(ASK_LIMIT, client.status(admin::StatusRequest {})).await;
     match asked {
         Ok(Ok(answer)) => Ok((client, answer.into_inner())),
+        Ok(Err(status)) if status.message().is_empty() => Err(Failure::failed(format!(
+            "{address} is not the gRPC port of a node (7233 by default)"
+        ))),
         Ok(Err(status)) => Err(Failure::failed(format!("{address}: {}", status.message()))),
         Err(_) => Err(Failure::failed(format!("{address} does not answer"))),
     }
@@ -257,21 +275,35 @@ pub(crate) async fn ask_any(
     Err(last)
 }
 
-/// Returns a client for the leader. The status of another node gives the address.
+/// Returns a client for the leader. The status of another node gives the address. Waits for an
+/// election if that node knows no leader, or one that does not answer.
 pub(crate) async fn leader_of(
     near: &mut Admin,
     status: &admin::StatusResponse,
 ) -> Result<Admin, Failure> {
-    if status.leader == status.node_id {
-        return Ok(near.clone());
-    }
-    let leader = status.nodes.iter().filter_map(|node| node.member.as_ref());
-    match leader
-        .into_iter()
-        .find(|member| member.id == status.leader && member.id != 0)
-    {
-        Some(member) => connect(&member.grpc_address).await,
-        None => Err(Failure::failed("the cluster has no leader now; try again")),
+    let until = Instant::now() + ELECTION_LIMIT;
+    let mut status = status.clone();
+    loop {
+        if status.leader == status.node_id {
+            return Ok(near.clone());
+        }
+        let mut members = status.nodes.iter().filter_map(|node| node.member.as_ref());
+        let why = match members.find(|member| member.id == status.leader) {
+            Some(leader) => match ask(&leader.grpc_address).await {
+                Ok((client, _)) => return Ok(client),
+                Err(why) => format!("the last leader, node {}, is unreachable: {why}", leader.id),
+            },
+            None => "the cluster has no leader now".to_owned(),
+        };
+        if Instant::now() >= until {
+            let mut reasons = vec![why];
+            reasons.extend(survey::health_of(near, &status).await.problems);
+            return Err(Failure::failed(reasons.join("; ")));
+        }
+        sleep(ELECTION_POLL).await;
+        if let Ok(Ok(newer)) = timeout(ASK_LIMIT, near.status(admin::StatusRequest {})).await {
+            status = newer.into_inner();
+        }
     }
 }
 
@@ -285,76 +317,6 @@ async fn change<T>(
             "no answer within 30 s; `steadfast cluster status` shows whether the change was made",
         )),
     }
-}
-
-/// Asks each node for its own progress, because the first node does not know that of the others.
-async fn complete(mut status: admin::StatusResponse) -> StatusAnswer {
-    let mut nodes = Vec::new();
-    for node in std::mem::take(&mut status.nodes) {
-        let member = node.member.clone().unwrap_or_default();
-        let own = if member.id == status.node_id {
-            Some(node.clone())
-        } else {
-            let answer = ask(&member.grpc_address)
-                .await
-                .ok()
-                .map(|(_, answer)| answer);
-            let is_own = |own: &admin::NodeStatus| {
-                own.member
-                    .as_ref()
-                    .is_some_and(|other| other.id == member.id)
-            };
-            answer.and_then(|answer| answer.nodes.into_iter().find(is_own))
-        };
-        let reachable = own.is_some();
-        let own = own.unwrap_or(node);
-        nodes.push(NodeAnswer {
-            id: member.id,
-            role: own.role,
-            applied: own.applied,
-            committed: own.committed,
-            reachable,
-            version: own.version,
-            newest_engine_version: own.newest_engine_version,
-        });
-    }
-    nodes.sort_by_key(|node| node.id);
-    StatusAnswer {
-        cluster_id: status.cluster_id,
-        leader: status.leader,
-        term: status.term,
-        engine_version: status.engine_version,
-        nodes,
-    }
-}
-
-fn show_status(answer: StatusAnswer, output: Output) -> Result<(), Failure> {
-    if output == Output::Json {
-        say(&serde_json::to_string(&answer).map_err(Failure::failed)?);
-        return Ok(());
-    }
-    let leader = match answer.leader {
-        0 => "no leader".to_string(),
-        id => format!("leader {id}"),
-    };
-    say(&format!(
-        "cluster {}  {leader}  term {}  engine version {}",
-        answer.cluster_id, answer.term, answer.engine_version
-    ));
-    say("node  role       applied   committed  reachable  version  engine up to");
-    for node in answer.nodes {
-        let reachable = if node.reachable { "yes" } else { "no" };
-        say(&format!(
-            "{:<4}  {:<9}  {:<8}  {:<9}  {reachable:<9}  {:<7}  {}",
-            node.id,
-            node.role,
-            node.applied,
-            node.committed,
-            node.version,
-            node.newest_engine_version
-        ));
-    }
-    Ok(())
 }
 
 fn show_members(status: &admin::StatusResponse, output: Output) -> Result<(), Failure> {
@@ -423,7 +385,16 @@ async fn digest(status: &admin::StatusResponse, output: Output) -> Result<(), Fa
     for line in &silent {
         tracing::warn!("{line}");
     }
-    compare(&marks, members.count()).map_err(Failure::Failed)
+    compare(&marks, members.count()).map_err(Failure::Failed)?;
+    // Of the marks that most nodes have, this is the newest.
+    let widest = marks.iter().max_by_key(|(_, digests)| digests.len());
+    if let (Output::Text, Some((index, digests))) = (output, widest) {
+        say(&match digests.len() {
+            1 => format!("the only node has a digest at entry {index}"),
+            count => format!("{count} nodes hold the same state at entry {index}"),
+        });
+    }
+    Ok(())
 }
 
 async fn digests_of(member: &admin::Member) -> Result<Vec<admin::MarkDigest>, Failure> {

@@ -82,7 +82,7 @@ pub enum DevError {
     },
     /// The directory was made with another number of nodes.
     #[error(
-        "{dir} holds a cluster of {found} nodes; use --nodes {found}, or another --data-dir for a \
+        "{dir} holds a cluster of size {found}; use --nodes {found}, or another --data-dir for a \
          new cluster"
     )]
     OtherSize { dir: PathBuf, found: usize },
@@ -395,9 +395,12 @@ impl Cluster {
 
     fn print_addresses(&self) {
         let file = &self.file;
-        let count = file.nodes.len();
+        let nodes_serve = match file.nodes.len() {
+            1 => "1 node serves".to_owned(),
+            count => format!("{count} nodes serve"),
+        };
         self.say(&format!(
-            "steadfast dev: {count} nodes serve at {} (gRPC)",
+            "steadfast dev: {nodes_serve} at {} (gRPC)",
             file.grpc
         ));
         self.say(&format!(

@@ -8,25 +8,35 @@ use std::fmt::Write;
 use std::sync::Arc;
 use steadfast_proto::internal::admin::v1 as wire;
 
-/// How to connect, by language. `ADDRESS` stands for the gRPC address.
-const CLIENTS: [(&str, &str); 5] = [
+/// How to connect, by language. `HOST:PORT` stands for the gRPC address.
+const CLIENTS: [(&str, &str); 7] = [
     (
         "Python",
-        "client = await temporalio.client.Client.connect(\"ADDRESS\")",
+        "client = await temporalio.client.Client.connect(\"HOST:PORT\")",
     ),
     (
         "TypeScript",
-        "const connection = await Connection.connect({ address: 'ADDRESS' });",
+        "const connection = await Connection.connect({ address: 'HOST:PORT' });",
     ),
     (
         "Go",
-        "c, err := client.Dial(client.Options{HostPort: \"ADDRESS\"})",
+        "c, err := client.Dial(client.Options{HostPort: \"HOST:PORT\"})",
+    ),
+    (
+        "Java",
+        "var service = WorkflowServiceStubs.newServiceStubs(\
+         WorkflowServiceStubsOptions.newBuilder().setTarget(\"HOST:PORT\").build());",
     ),
     (
         "Rust",
-        "let client = Client::connect(&[\"ADDRESS\".to_owned()], \"default\").await?;",
+        "let client = Client::connect(&[\"HOST:PORT\".to_owned()], \"default\").await?;",
     ),
-    ("Command line", "temporal workflow list --address ADDRESS"),
+    ("Command line", "temporal workflow list --address HOST:PORT"),
+    (
+        "Temporal's web UI, on port 8080",
+        "docker run --network host --env TEMPORAL_ADDRESS=HOST:PORT \
+         --env TEMPORAL_CSRF_COOKIE_INSECURE=true temporalio/ui",
+    ),
 ];
 
 const PAGES: [(&str, &str); 4] = [
@@ -98,7 +108,7 @@ fn html(status: &wire::StatusResponse, client_address: &str) -> String {
          <table>\n"
     ));
     for (program, line) in CLIENTS {
-        let line = escape(&line.replace("ADDRESS", client_address));
+        let line = escape(&line.replace("HOST:PORT", client_address));
         row(
             &mut page,
             &[program.to_owned(), format!("<pre>{line}</pre>")],
@@ -129,6 +139,13 @@ fn escape(text: &str) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn the_page_says_how_to_connect_java_and_the_web_ui() {
+        let page = html(&wire::StatusResponse::default(), "a:7233");
+        assert!(page.contains("setTarget(&quot;a:7233&quot;)"), "{page}");
+        assert!(page.contains("--env TEMPORAL_ADDRESS=a:7233 "), "{page}");
+    }
 
     #[test]
     fn names_of_users_stay_text() {

@@ -141,8 +141,39 @@ impl Admin for NodeAdmin {
         }
     }
 
+    async fn health(&self) -> wire::HealthResponse {
+        let (reach, serves) = tokio::join!(self.raft.probe(), self.shard.serves());
+        let leader = self.raft.leadership().borrow().leader.clone();
+        let has_leader = leader.is_some_and(|leader| !reach.unreachable.contains_key(&leader.id));
+        let ready = serves && has_leader && reach.has_majority();
+        let node_id = self.raft.id();
+        let mut problems = reach.problems();
+        if !ready && reach.has_majority() {
+            let why = if self.shard.is_sound() {
+                "it knows no working leader"
+            } else {
+                "the states of the nodes differ"
+            };
+            problems.push(format!("node {node_id} does not serve: {why}"));
+        }
+        wire::HealthResponse {
+            node_id,
+            ready,
+            begun: reach.has_begun(),
+            voters: reach.voters().into_iter().collect(),
+            unreachable: reach.unreachable.keys().copied().collect(),
+            has_majority: reach.has_majority(),
+            changes_members: reach.changes_members(),
+            problems,
+        }
+    }
+
     async fn add_member(&self, member: wire::Member) -> Result<(), AdminError> {
         self.require_leader()?;
+        let reach = self.raft.probe().await;
+        if !reach.has_majority() {
+            return Err(AdminError::Refused(reach.problems().join("; ")));
+        }
         self.raft
             .add_learner_at(member.id, &member.raft_address)
             .await
@@ -173,6 +204,12 @@ impl Admin for NodeAdmin {
             return Err(AdminError::Refused(format!(
                 "node {to} is no voter; see `steadfast cluster status`"
             )));
+        }
+        // A hand-over to a dead node leaves the cluster without a leader until the next election.
+        if to != 0
+            && let Some(dead) = self.raft.probe().await.unreachable.get(&to)
+        {
+            return Err(AdminError::Refused(dead.to_string()));
         }
         if self
             .shard

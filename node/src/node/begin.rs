@@ -1,18 +1,37 @@
 //! The start of a node: checks the data of an earlier run, or makes a new node part of a cluster.
 
-use super::StartError;
+use super::{Environment, StartError};
 use crate::shard::{StateRecord, View};
 use std::collections::BTreeMap;
 use std::time::Duration;
 use steadfast_engine::read::namespace;
 use steadfast_engine::{ENGINE_VERSION, OLDEST_ENGINE_VERSION};
 use steadfast_raft::{BootstrapError, RaftNode, Watchdog};
-use steadfast_storage::directory::{Directory, DirectoryError, LogMarker};
+use steadfast_storage::directory::{Directory, DirectoryError, Identity, LogMarker};
 use steadfast_storage::log::{Log, Recovered};
 use steadfast_storage::state::StateStore;
 
 /// The pause between two checks whether a new log has data on the disk.
 const LOG_CHECK_INTERVAL: Duration = Duration::from_millis(50);
+
+/// Ties the data directory to a node. A directory that has never held a vote or an entry counts as
+/// empty, so that an operator can correct the options of a start that failed.
+pub(super) fn establish(
+    directory: &mut Directory,
+    wanted: Identity,
+    environment: &Environment,
+) -> Result<Identity, StartError> {
+    let established = directory.establish(wanted.clone()).cloned();
+    if matches!(established, Err(DirectoryError::Foreign { .. })) && !directory.log_begun()? {
+        let (disk, options) = (environment.disk.clone(), environment.sizes.log());
+        let (_, _, recovered) = Log::open(disk, &directory.log_dir(), options)?;
+        if recovered == Recovered::default() {
+            tracing::info!("the data directory was never part of a cluster: the new options apply");
+            return Ok(directory.reassign(wanted)?.clone());
+        }
+    }
+    Ok(established?)
+}
 
 /// Refuses a log that lost its vote, because a node that forgot its vote may vote twice. Only the
 /// first entry of a cluster, of term 0, is written before any vote. All later entries, and so each

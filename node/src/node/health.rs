@@ -5,11 +5,12 @@ use crate::open_files::{self, Ports};
 use crate::shard::Shard;
 use crate::telemetry::Page;
 use std::pin::Pin;
+use steadfast_raft::RaftNode;
 use steadfast_storage::log::Log;
 
 #[derive(Debug)]
 pub(super) struct NodeHealth {
-    node_id: u64,
+    raft: RaftNode,
     shard: Shard,
     log: Log,
     ports: Ports,
@@ -17,9 +18,9 @@ pub(super) struct NodeHealth {
 }
 
 impl NodeHealth {
-    pub(super) fn new(node_id: u64, shard: Shard, log: Log, ports: Ports) -> Self {
+    pub(super) fn new(raft: RaftNode, shard: Shard, log: Log, ports: Ports) -> Self {
         Self {
-            node_id,
+            raft,
             shard,
             log,
             ports,
@@ -30,7 +31,7 @@ impl NodeHealth {
 
 impl Health for NodeHealth {
     fn node_id(&self) -> u64 {
-        self.node_id
+        self.raft.id()
     }
 
     fn leads(&self) -> bool {
@@ -54,6 +55,10 @@ impl Health for NodeHealth {
                 Some(_) | None => false,
             }
         })
+    }
+
+    fn problems(&self) -> Vec<String> {
+        self.raft.reach().problems()
     }
 
     fn metrics(&self) -> String {

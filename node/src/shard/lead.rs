@@ -167,6 +167,9 @@ async fn set_time(core: &Core, applied_at: Timestamp) {
 /// The first leader of a cluster sets its id and its initial settings.
 async fn bootstrap(core: &Core, office: &Office, meta: &Meta) -> Result<(), Unavailable> {
     if !meta.cluster_id.is_empty() {
+        if let Err(fault) = core.seed.warn_if_ignored(&core.view(), DEFAULT_NAMESPACE) {
+            tracing::error!(%fault, "the settings of the cluster cannot be read");
+        }
         let is_old = meta.engine_version < core.engine_version;
         if is_old && meta.next_run == FIRST_RUN {
             raise_engine_version_at_start(core, office, false).await?;

@@ -17,7 +17,13 @@ pub(super) fn render(core: &Core, page: &mut Page) {
     page.gauge("polls_held", held as u64);
     page.gauge("queries_waiting", queries as u64);
     page.gauge("applied_index", *core.applied.borrow());
-    page.gauge("leader", u64::from(core.in_office()));
+    let reach = core.raft().map(|raft| raft.reach()).unwrap_or_default();
+    // A leader that is cut off stays in office until it hears of another one.
+    let leads = core.in_office() && reach.has_majority();
+    page.gauge("leader", u64::from(leads));
+    page.gauge("has_majority", u64::from(reach.has_majority()));
+    page.gauge("voters", reach.voters().len() as u64);
+    page.gauge("reachable_voters", reach.reachable_voters().len() as u64);
     page.gauge("states_differ", core.unsound());
     let state = core.store.counters();
     page.gauge("overlay_records", state.overlay_records);

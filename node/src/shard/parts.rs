@@ -5,6 +5,8 @@ use crate::clock::Clock;
 use crate::entropy::Entropy;
 use crate::sizes::Sizes;
 use std::sync::Arc;
+use steadfast_engine::read::namespace;
+use steadfast_engine::{Fault, Tables};
 use steadfast_storage::state::StateStore;
 
 /// The initial settings that the first leader of a new cluster writes into the state.
@@ -16,6 +18,50 @@ pub struct Seed {
     pub config: Vec<(String, String)>,
     /// Search attributes: name and `IndexedValueType`.
     pub search_attributes: Vec<(String, i32)>,
+}
+
+impl Seed {
+    /// Warns of each setting that an existing cluster lacks. Search attributes are looked up in the
+    /// namespace `default_namespace`.
+    pub(super) fn warn_if_ignored(
+        &self,
+        state: &dyn Tables,
+        default_namespace: &str,
+    ) -> Result<(), Fault> {
+        let warn = |option: &str, name: &str, command: &str| {
+            tracing::warn!(
+                "{option} {name} is ignored, because the cluster exists; use `{command}`"
+            );
+        };
+        for (key, json) in &self.config {
+            if namespace::setting(state, key)? != serde_json::from_str(json).ok() {
+                warn(
+                    "--dynamic-config-value",
+                    key,
+                    "steadfast cluster config set",
+                );
+            }
+        }
+        for name in &self.namespaces {
+            if namespace::by_name(state, name)?.is_none() {
+                warn("--namespace", name, "temporal operator namespace create");
+            }
+        }
+        let default = namespace::by_name(state, default_namespace)?;
+        for (name, kind) in &self.search_attributes {
+            if default
+                .as_ref()
+                .is_some_and(|default| default.search_attributes.get(name) != Some(kind))
+            {
+                warn(
+                    "--search-attribute",
+                    name,
+                    "temporal operator search-attribute create",
+                );
+            }
+        }
+        Ok(())
+    }
 }
 
 /// The parts that a shard is built from.

@@ -45,12 +45,16 @@ const HELP: &[(&str, &str)] = &[
         "frozen_overlays",
         "Parts of the state in memory that wait to be written",
     ),
+    (
+        "has_majority",
+        "1 if this node reaches a majority of the voters, else 0",
+    ),
     ("index_batches_total", "Batches written into the index"),
     ("index_bytes_total", "Bytes written into the index"),
     ("index_deletes_total", "Records deleted from the index"),
     ("index_puts_total", "Records written into the index"),
     ("last_log_index", "The last entry of this node's log"),
-    ("leader", "1 if this node leads, else 0"),
+    ("leader", "1 if this node leads a majority, else 0"),
     ("log_appends_total", "Appends to the log"),
     ("log_batches_total", "Batches written into the log"),
     ("log_bytes_total", "Bytes written into the log"),
@@ -104,7 +108,12 @@ const HELP: &[(&str, &str)] = &[
         "The last log entry that was deleted after a snapshot",
     ),
     ("queries_waiting", "Queries that wait for a worker"),
+    (
+        "reachable_voters",
+        "Voters that this node reaches, itself included",
+    ),
     ("reads_total", "Linearizable reads"),
+    ("ready", "1 if this node serves calls, else 0"),
     (
         "rebuilds_total",
         "Times that the majority's state replaced that of this node",
@@ -133,6 +142,7 @@ const HELP: &[(&str, &str)] = &[
     ),
     ("term", "The term of Raft"),
     ("unknown_total", "Proposals whose outcome stayed unknown"),
+    ("voters", "Members that vote"),
 ];
 
 /// Returns the meaning of a metric.

@@ -39,11 +39,11 @@ pub(super) async fn act(
 ) -> Result<(), Failure> {
     match action {
         ConfigAction::List => {
-            list(&read(near).await?, output);
+            list(&read(near, status).await?, output);
             Ok(())
         }
         ConfigAction::Get { key } => {
-            let values = read(near).await?;
+            let values = read(near, status).await?;
             let found = values
                 .into_iter()
                 .find(|(known, _)| known.eq_ignore_ascii_case(&key));
@@ -74,8 +74,12 @@ pub(super) async fn act(
     }
 }
 
-async fn read(near: &mut Admin) -> Result<BTreeMap<String, Value>, Failure> {
-    let answer = change(near.get_config(admin::GetConfigRequest {})).await?;
+async fn read(
+    near: &mut Admin,
+    status: &admin::StatusResponse,
+) -> Result<BTreeMap<String, Value>, Failure> {
+    let mut leader = leader_of(near, status).await?;
+    let answer = change(leader.get_config(admin::GetConfigRequest {})).await?;
     let values = answer.values.into_iter();
     // A value that is no JSON comes from an old cluster, and is shown as it is.
     let parse = |json: String| serde_json::from_str(&json).unwrap_or(Value::String(json));

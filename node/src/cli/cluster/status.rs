@@ -1,0 +1,114 @@
+//! `steadfast cluster status` and `steadfast cluster health`.
+
+use super::survey::{Report, Survey, Verdict};
+use super::{NodeAnswer, StatusAnswer};
+use crate::cli::{Failure, Output, say};
+use steadfast_proto::internal::admin::v1 as admin;
+
+/// Prints the nodes and the verdict. Succeeds also if the cluster does not serve.
+pub(super) fn show(survey: &Survey, output: Output) -> Result<(), Failure> {
+    let (answer, verdict) = (answer_of(survey), survey.verdict().name());
+    if output == Output::Json {
+        let mut json = serde_json::to_value(&answer).map_err(Failure::failed)?;
+        json["health"] = verdict.into();
+        json["problems"] = survey.problems().into();
+        say(&json.to_string());
+        return Ok(());
+    }
+    let leader = match answer.leader {
+        0 => "no leader".to_string(),
+        id => format!("leader {id}"),
+    };
+    say(&format!(
+        "cluster {}  {leader}  term {}  engine version {}  {verdict}",
+        answer.cluster_id, answer.term, answer.engine_version
+    ));
+    say("node  role       applied   committed  reachable  version  engine up to");
+    for node in answer.nodes {
+        let reachable = if node.reachable { "yes" } else { "no" };
+        say(&format!(
+            "{:<4}  {:<9}  {:<8}  {:<9}  {reachable:<9}  {:<7}  {}",
+            node.id,
+            node.role,
+            node.applied,
+            node.committed,
+            node.version,
+            node.newest_engine_version
+        ));
+    }
+    survey.problems().iter().for_each(|problem| say(problem));
+    Ok(())
+}
+
+/// Prints the verdict. Fails if the cluster does not serve, and with `strict` at any problem.
+pub(super) fn check(survey: &Survey, strict: bool, output: Output) -> Result<(), Failure> {
+    let (verdict, problems) = (survey.verdict(), survey.problems());
+    let witness = survey.witness();
+    match output {
+        Output::Json => {
+            let json = serde_json::json!({
+                "health": verdict.name(),
+                "leader": leader(witness),
+                "has_majority": witness.health.has_majority,
+                "voters": witness.health.voters,
+                "unreachable": witness.health.unreachable,
+                "problems": problems,
+            });
+            say(&json.to_string());
+        }
+        Output::Text => {
+            say(verdict.name());
+            problems.iter().for_each(|problem| say(problem));
+        }
+    }
+    match verdict {
+        Verdict::Unavailable => Err(Failure::failed("the cluster does not serve")),
+        Verdict::Degraded if strict => {
+            Err(Failure::failed("the cluster serves, but has a problem"))
+        }
+        Verdict::Healthy | Verdict::Degraded => Ok(()),
+    }
+}
+
+/// Returns the leader, or 0. A node remembers its last leader, even a dead one or one without a
+/// majority.
+fn leader(Report { status, health }: &Report) -> u64 {
+    if health.has_majority && !health.unreachable.contains(&status.leader) {
+        status.leader
+    } else {
+        0
+    }
+}
+
+/// Takes each node's progress from its own report, because no node knows that of the others.
+fn answer_of(survey: &Survey) -> StatusAnswer {
+    let (status, leader) = (&survey.witness().status, leader(survey.witness()));
+    let id_of = |node: &admin::NodeStatus| node.member.as_ref().map_or(0, |member| member.id);
+    let mut nodes = Vec::new();
+    for node in &status.nodes {
+        let id = id_of(node);
+        let report = survey.reports().find(|report| report.status.node_id == id);
+        let own = report.and_then(|report| report.status.nodes.iter().find(|own| id_of(own) == id));
+        let node = own.unwrap_or(node);
+        let role = match node.role.as_str() {
+            "leader" if id != leader => "follower",
+            role => role,
+        };
+        nodes.push(NodeAnswer {
+            id,
+            role: role.to_owned(),
+            applied: node.applied,
+            committed: node.committed,
+            reachable: own.is_some(),
+            version: node.version.clone(),
+            newest_engine_version: node.newest_engine_version,
+        });
+    }
+    StatusAnswer {
+        cluster_id: status.cluster_id.clone(),
+        leader,
+        term: status.term,
+        engine_version: status.engine_version,
+        nodes,
+    }
+}

@@ -195,11 +195,14 @@ impl Shard {
     pub async fn propose(
         &self,
         class: Class,
-        mutation: Mutation,
+        mut mutation: Mutation,
     ) -> Result<Result<Reply, Refusal>, Unavailable> {
         self.core.wait_for_office().await?;
         if class == Class::Fills && self.core.disk_low.load(Ordering::Relaxed) {
             return Err(Unavailable::DiskLow);
+        }
+        if let Err(refusal) = mutation.admit(&self.view()) {
+            return Ok(Err(refusal));
         }
         let at_once = planted(Bug::SignalAcknowledgedBeforeCommit)
             && matches!(mutation, Mutation::SignalWorkflowExecution(_));

@@ -79,6 +79,8 @@ pub struct Telemetry {
     pub rebuilds: Counter,
     /// How late the last due item was proposed, in microseconds.
     pub due_lag_micros: AtomicU64,
+    /// The most steps of work that one mutation has done.
+    pub mutation_steps_max: AtomicU64,
     mutations: Mutex<BTreeMap<&'static str, u64>>,
     rpcs: Mutex<BTreeMap<(String, i32), Rpc>>,
     /// The number of calls by namespace and code.
@@ -166,6 +168,10 @@ impl Telemetry {
         page.gauge(
             "due_lag_microseconds",
             self.due_lag_micros.load(Ordering::Relaxed),
+        );
+        page.gauge(
+            "mutation_steps_max",
+            self.mutation_steps_max.load(Ordering::Relaxed),
         );
         let mutations = self.mutations.lock().clone();
         page.family("mutations_total", "counter");

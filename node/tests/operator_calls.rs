@@ -4,6 +4,8 @@
 
 #[path = "parts/options.rs"]
 mod options;
+#[path = "parts/quarantine.rs"]
+mod quarantine;
 
 use options::options;
 use std::time::Duration;

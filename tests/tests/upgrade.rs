@@ -2,6 +2,7 @@
 //! for tests know the newer version: it adds a cause to a cancel request without a reason.
 
 use std::time::Duration;
+use steadfast_engine::ENGINE_VERSION;
 use steadfast_proto::temporal::common::v1::WorkflowExecution;
 use steadfast_proto::temporal::history::v1::history_event::Attributes;
 use steadfast_proto::temporal::workflowservice::v1::RequestCancelWorkflowExecutionRequest;
@@ -62,12 +63,13 @@ async fn wait_for_refusal(cluster: &Cluster, to: &[&str], why: &str) -> Result<(
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn the_rules_change_for_all_at_once_when_every_node_knows_them() -> Result<(), Error> {
     let mut cluster = Cluster::start(3).await?;
-    let newer = ["--test-engine-version", "3"];
+    let next = (ENGINE_VERSION + 1).to_string();
+    let newer = ["--test-engine-version", &next];
     assert_eq!(
         steadfast_until_done(&raise(&cluster, &[]), LIMIT)
             .await?
             .out,
-        "the engine version is 2\n"
+        format!("the engine version is {ENGINE_VERSION}\n")
     );
     assert_eq!(cause(&cluster, "old").await?, "");
     for id in [1, 2] {
@@ -78,15 +80,15 @@ async fn the_rules_change_for_all_at_once_when_every_node_knows_them() -> Result
     }
     wait_for_refusal(
         &cluster,
-        &["--to", "3"],
-        "node 3 knows engine versions up to 2",
+        &["--to", &next],
+        &format!("node 3 knows engine versions up to {ENGINE_VERSION}"),
     )
     .await?;
     assert_eq!(
         steadfast_until_done(&raise(&cluster, &[]), LIMIT)
             .await?
             .out,
-        "the engine version is 2\n"
+        format!("the engine version is {ENGINE_VERSION}\n")
     );
     assert_eq!(cause(&cluster, "mixed").await?, "");
 
@@ -100,7 +102,7 @@ async fn the_rules_change_for_all_at_once_when_every_node_knows_them() -> Result
         steadfast_until_done(&raise(&cluster, &[]), LIMIT)
             .await?
             .out,
-        "the engine version is 3\n"
+        format!("the engine version is {next}\n")
     );
     assert_eq!(cause(&cluster, "new").await?, "no reason was given");
     wait_for_refusal(&cluster, &["--to", "2"], "never goes down").await?;
@@ -125,6 +127,6 @@ async fn the_rules_change_for_all_at_once_when_every_node_knows_them() -> Result
         "json",
     ];
     let status = steadfast(&status).await?.succeeded()?.json()?;
-    assert_eq!(status["engine_version"], 3);
+    assert_eq!(status["engine_version"], ENGINE_VERSION + 1);
     Ok(())
 }

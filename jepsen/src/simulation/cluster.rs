@@ -12,6 +12,7 @@ use steadfast::entropy::SeededEntropy;
 use steadfast::node::{Environment, Node, NodeOptions, StartError, Threads};
 use steadfast::shard::{Seed, Shard};
 use steadfast::sizes::Sizes;
+use steadfast_engine::budget::{BUDGET_KEY, MUTATION_STEPS};
 use steadfast_engine::{ENGINE_VERSION, Timestamp};
 use steadfast_raft::{RaftNode, Timing};
 use steadfast_storage::disk::{CrashLoss, SimulatedDisk};
@@ -225,8 +226,10 @@ impl Cluster {
     fn settings(&self) -> Seed {
         let is_fair = self.seed % 2 == 1;
         let fairness = ("matching.enableFairness".to_owned(), is_fair.to_string());
+        // With a tiny budget, all work that can continue later does so after one or two records.
+        let steps = [1, 400, MUTATION_STEPS][(self.seed % 3) as usize];
         Seed {
-            config: vec![fairness],
+            config: vec![fairness, (BUDGET_KEY.to_owned(), steps.to_string())],
             ..Seed::default()
         }
     }

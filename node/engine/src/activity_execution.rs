@@ -9,6 +9,7 @@ use crate::effect::Effect;
 use crate::execution::activity;
 use crate::id::RunRef;
 use crate::owner::{ActivityEnd, Owner};
+use crate::quarantine;
 use crate::read::activity::{StoredActivityRun, attempts, resolve_activity};
 use crate::reply::{Fault, Refusal, Stop};
 use crate::tables::{
@@ -46,6 +47,7 @@ pub(crate) struct ActivityExecution<'set, 'tables> {
 
 impl<'set, 'tables> ActivityExecution<'set, 'tables> {
     fn new(set: &'set mut WriteSet<'tables>, run: &StoredActivityRun) -> Self {
+        set.begin_change(&run.run);
         Self {
             set,
             run: Box::new((**run).clone()),
@@ -188,8 +190,10 @@ impl<'set, 'tables> ActivityExecution<'set, 'tables> {
             self.write_row(&activity)?;
         }
         self.report_change();
-        let key = keys::run_key(&self.run.run);
-        self.set.put(key, Record::ActivityRun(self.run));
+        let run = self.run.run.clone();
+        self.set
+            .put(keys::run_key(&run), Record::ActivityRun(self.run));
+        self.set.end_change(&run);
         Ok(())
     }
 
@@ -226,6 +230,7 @@ impl<'set, 'tables> ActivityExecution<'set, 'tables> {
         let expires_at = self.retention_ends_at(closed_at)?;
         let (reference, started_at) = (&run.run, run.scheduled_at);
         let row = keys::visibility_key(reference, started_at, Some(closed_at));
+        quarantine::end_by_deletion(self.set, reference, &run.quarantined);
         visibility::delete_row(self.set, row, &run.search_attributes)?;
         for key in [
             keys::run_key(reference),

@@ -27,11 +27,23 @@ pub struct Applied {
     pub transitions: Vec<(&'static Transition, &'static str)>,
 }
 
+impl Applied {
+    /// A refusal that changes nothing, not even the clock.
+    pub(crate) fn unchanged(refusal: Refusal) -> Self {
+        Self {
+            reply: Err(refusal),
+            changes: Changes::new(),
+            effects: Vec::new(),
+            transitions: Vec::new(),
+        }
+    }
+}
+
 /// Applies one mutation. The result depends only on the tables and the mutation, so that it is the same
 /// on each replica.
 ///
 /// # Errors
-/// [`Fault`] when the tables can't be read or hold invalid data: the node stops.
+/// [`Fault`] when the tables can't be read or hold invalid data.
 pub fn apply(tables: &dyn Tables, proposed: &Proposed) -> Result<Applied, Fault> {
     apply_with(tables, proposed, &schema::OLDER)
 }
@@ -42,6 +54,16 @@ pub(crate) fn apply_with(
     proposed: &Proposed,
     older: &[Schema],
 ) -> Result<Applied, Fault> {
+    let mut set = begin(tables, proposed, older)?;
+    let reply = run(&mut set, &proposed.mutation);
+    conclude(set, reply)
+}
+
+pub(crate) fn begin<'tables>(
+    tables: &'tables dyn Tables,
+    proposed: &Proposed,
+    older: &'tables [Schema],
+) -> Result<WriteSet<'tables>, Fault> {
     let mut set = WriteSet::new(
         tables,
         proposed.now,
@@ -49,13 +71,21 @@ pub(crate) fn apply_with(
         proposed.reservations.clone(),
     )?;
     set.older_schema = Schema::in_force(older, set.meta.engine_version);
+    set.limit_work();
+    Ok(set)
+}
+
+pub(crate) fn run(
+    set: &mut WriteSet<'_>,
+    mutation: &Mutation,
+) -> Result<Result<Reply, Refusal>, Fault> {
     let mutation = match set.older_schema {
-        Some(schema) => Cow::Owned(schema.known_part(&proposed.mutation)),
-        None => Cow::Borrowed(&*proposed.mutation),
+        Some(schema) => Cow::Owned(schema.known_part(mutation)),
+        None => Cow::Borrowed(mutation),
     };
-    let reply = match apply_within_limits(&mut set, &mutation) {
+    Ok(match apply_within_limits(set, &mutation) {
         Ok(reply) => {
-            task_queue::claim_for_unused_polls(&mut set)?;
+            task_queue::claim_for_unused_polls(set)?;
             Ok(reply)
         }
         Err(Stop::Faulted(fault)) => return Err(fault),
@@ -64,7 +94,19 @@ pub(crate) fn apply_with(
             set.rollback();
             Err(refusal)
         }
-    };
+    })
+}
+
+pub(crate) fn conclude(
+    mut set: WriteSet<'_>,
+    reply: Result<Result<Reply, Refusal>, Fault>,
+) -> Result<Applied, Fault> {
+    if let Some(excess) = set.excess() {
+        return Ok(Applied::unchanged(Refusal::InvalidArgument(
+            excess.to_string(),
+        )));
+    }
+    let reply = reply?;
     let transitions = std::mem::take(&mut set.transitions);
     let (changes, effects) = set.finish();
     Ok(Applied {

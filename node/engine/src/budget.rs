@@ -1,9 +1,26 @@
 //! A budget of work. It counts steps and not time, so all replicas stop at the same place.
 
+use crate::tables::{Config, Record};
 use std::cell::Cell;
 
 /// The steps of one mutation: some tens of milliseconds.
 pub const MUTATION_STEPS: u64 = 100_000;
+/// Limits work that cannot continue later, such as the commands of a workflow task or a reset. A
+/// mutation that needs more is refused.
+pub const MUTATION_STEPS_MAX: u64 = 8_000_000;
+/// The key of the dynamic configuration that makes the budget smaller than [`MUTATION_STEPS`].
+pub const BUDGET_KEY: &str = "history.mutationBudget";
+
+// The prices decide where a mutation stops, so a change of them needs a new engine version.
+const RECORD_STEPS: u64 = 10;
+const EVENT_STEPS: u64 = 4;
+const BYTES_PER_STEP: u64 = 256;
+
+/// Reads a value of [`BUDGET_KEY`].
+pub(crate) fn parse(json: &str) -> Option<u64> {
+    let steps = serde_json::from_str(json).ok();
+    steps.filter(|steps| (1..=MUTATION_STEPS).contains(steps))
+}
 
 /// Counts the work of one mutation or one read. A step takes about a quarter of a microsecond, as
 /// the check of one calendar against one time does.
@@ -22,6 +39,37 @@ impl Budget {
         Self {
             steps,
             used: Cell::new(0),
+        }
+    }
+
+    /// Returns the budget of a mutation.
+    pub(crate) fn of(config: &Config) -> Self {
+        let set = config
+            .raw
+            .iter()
+            .find(|(key, _)| key.eq_ignore_ascii_case(BUDGET_KEY));
+        Self::new(
+            set.and_then(|(_, json)| parse(json))
+                .unwrap_or(MUTATION_STEPS),
+        )
+    }
+
+    /// Scales the size of a slice of work down if this budget is smaller than the default.
+    pub(crate) fn slice(&self, most: usize) -> usize {
+        let scaled = most as u64 * self.steps / MUTATION_STEPS;
+        usize::try_from(scaled).unwrap_or(most).max(1)
+    }
+
+    /// Pays for a record with this many bytes.
+    pub(crate) fn spend_record(&self, bytes: u64) {
+        self.spend(RECORD_STEPS + bytes / BYTES_PER_STEP);
+    }
+
+    /// Pays for a record that a scan has returned.
+    pub(crate) fn spend_scanned(&self, record: &Record) {
+        self.spend_record(record.encoded_bytes());
+        if let Record::HistoryBatch(batch) = record {
+            self.spend(EVENT_STEPS * u64::from(batch.count));
         }
     }
 

@@ -6,13 +6,14 @@ mod batch;
 mod history;
 mod index;
 mod outbox;
+mod pending;
 mod run;
 mod schedule;
 mod search_index;
 mod update;
 
 use crate::reply::Fault;
-use crate::tables::keys::prefix_end;
+use crate::tables::keys::{key_after, prefix_end};
 use crate::tables::{Key, Record, Run, Tables};
 use std::sync::Arc;
 
@@ -53,6 +54,7 @@ pub fn check_state(tables: &dyn Tables) -> Result<Vec<String>, Fault> {
         batch::check(tables, job, &mut report)?;
     }
     index::check(tables, &runs, &mut report)?;
+    pending::check_quarantine_index(tables, &mut report)?;
     search_index::check(tables, &mut report)?;
     Ok(report.violations)
 }
@@ -95,7 +97,7 @@ fn for_each(
         let Some((last, _)) = slice.last().filter(|_| slice.len() == SLICE) else {
             return Ok(());
         };
-        from = [last, &[0_u8][..]].concat().into();
+        from = key_after(last);
     }
 }
 

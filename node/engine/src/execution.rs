@@ -5,6 +5,7 @@
 //! workflow task. Without `finish`, the run's record and history stay unchanged.
 
 pub(crate) mod activity;
+mod batches;
 mod buffer;
 pub(crate) mod child;
 pub(crate) mod external;
@@ -31,7 +32,7 @@ pub(crate) use next_run::Continuation;
 pub use next_run::NextRun;
 pub use open::Opening;
 pub(crate) use open::{new_run_id, start_timeouts};
-pub(crate) use own_search_attributes::is_set_by_server;
+pub(crate) use own_search_attributes::{REPORTED_PROBLEMS, is_set_by_server};
 pub(crate) use reset::{Fork, ReapplyFilter};
 pub use reset_points::reset_points;
 pub use update::{ACCEPTED_UPDATE_COMPLETED_WORKFLOW, ReappliedUpdate, updates_to_reapply};
@@ -45,16 +46,15 @@ use crate::id::{QueueKey, RunRef, TaskKind};
 use crate::owner::Owner;
 use crate::reply::Fault;
 use crate::tables::{
-    DueKind, HistoryBatch, Record, Run, VisibilityRow, WorkflowTaskKind, WorkflowTaskPhase,
-    WriteSet, keys,
+    DueKind, Record, Run, VisibilityRow, WorkflowTaskKind, WorkflowTaskPhase, WriteSet, keys,
 };
 use crate::task_queue;
 use crate::time::Timestamp;
 use crate::visibility;
 use prost::Message;
 use steadfast_planted::{Bug, planted};
-use steadfast_proto::temporal::enums::v1::{EventType, WorkflowExecutionStatus};
-use steadfast_proto::temporal::history::v1::{History, HistoryEvent};
+use steadfast_proto::temporal::enums::v1::WorkflowExecutionStatus;
+use steadfast_proto::temporal::history::v1::HistoryEvent;
 
 /// One run and the mutation's write set.
 #[derive(Debug)]
@@ -88,6 +88,7 @@ impl<'set, 'tables> Execution<'set, 'tables> {
     }
 
     fn new(set: &'set mut WriteSet<'tables>, run: Box<Run>) -> Self {
+        set.begin_change(&run.run);
         let (batch, is_new) = (Vec::new(), false);
         let (dispatch, task_ended, buffered_here, closed_here) = (false, false, false, false);
         let (leaves_no_trace, leaves_children) = (false, false);
@@ -205,7 +206,7 @@ impl<'set, 'tables> Execution<'set, 'tables> {
         if !self.leaves_no_trace || !self.batch.is_empty() {
             self.run.state_transitions += 1;
         }
-        self.write_batch();
+        self.write_batches();
         if self.is_new || self.closed_here && !planted(Bug::ClosedRunStaysListed) {
             self.write_row()?;
         }
@@ -220,6 +221,7 @@ impl<'set, 'tables> Execution<'set, 'tables> {
             closed: !self.is_open(),
         });
         self.set.put(keys::run_key(&run), Record::Run(self.run));
+        self.set.end_change(&run);
         Ok(self.set)
     }
 
@@ -251,33 +253,6 @@ impl<'set, 'tables> Execution<'set, 'tables> {
         }
         self.queue_workflow_task(&queue);
         Ok(())
-    }
-
-    /// Writes this transaction's events. As in Temporal, a batch ends after a workflow task's start, so
-    /// that a reset can begin there.
-    fn write_batch(&mut self) {
-        let mut events = std::mem::take(&mut self.batch);
-        while !events.is_empty() {
-            let started = events
-                .iter()
-                .position(|event| event.event_type() == EventType::WorkflowTaskStarted);
-            let rest = events.split_off(started.map_or(events.len(), |index| index + 1));
-            self.write_events(std::mem::replace(&mut events, rest));
-        }
-    }
-
-    fn write_events(&mut self, events: Vec<HistoryEvent>) {
-        let Some(first) = events.first().map(|event| event.event_id) else {
-            return;
-        };
-        let history = History { events };
-        let events = bytes::Bytes::from(history.encode_to_vec());
-        let count = u32::try_from(history.events.len()).unwrap_or(u32::MAX);
-        let bytes = i64::try_from(events.len()).unwrap_or(i64::MAX);
-        self.run.history_bytes = self.run.history_bytes.saturating_add(bytes);
-        let key = keys::history_key(&self.run.run, first);
-        self.set
-            .put(key, Record::HistoryBatch(HistoryBatch { events, count }));
     }
 
     fn write_row(&mut self) -> Result<(), Fault> {

@@ -55,7 +55,7 @@ pub fn is_used(key: &str) -> bool {
     let key = key.to_lowercase();
     let refuses_null = set_limit(&mut Limits::default(), &key, &Value::Null)
         .and_then(|()| check_new_value(&key, &Value::Null));
-    refuses_null.is_err()
+    refuses_null.is_err() || key.eq_ignore_ascii_case(crate::budget::BUDGET_KEY)
 }
 
 /// Refuses new values that [`limits_of`] must still accept, because clusters of the first release

@@ -29,6 +29,7 @@ pub(crate) mod quarantine_run;
 pub(crate) mod raise_engine_version;
 pub(crate) mod record_activity_task_heartbeat;
 pub(crate) mod register_namespace;
+pub(crate) mod release_run;
 pub(crate) mod remove_search_attributes;
 pub(crate) mod request_cancel_activity_execution;
 pub(crate) mod request_cancel_workflow_execution;
@@ -42,6 +43,7 @@ pub(crate) mod respond_workflow_task_failed;
 pub(crate) mod return_task;
 pub(crate) mod scheduled_start;
 pub(crate) mod set_config;
+mod settings_size;
 pub(crate) mod shutdown_worker;
 pub(crate) mod shutdown_worker_instance;
 pub(crate) mod signal_with_start_workflow_execution;
@@ -238,7 +240,7 @@ pub enum Mutation {
     /// Moves the tasks of a sticky queue to their normal queues, without an event. The leader
     /// proposes this when the queue has had no poller for 10 s.
     AbandonStickyQueue(QueueKey),
-    /// Sets aside a run whose mutation panicked. The run can only be read and deleted after that.
+    /// Sets aside a run that broke a mutation. See [`crate::quarantine`].
     QuarantineRun {
         run: RunRef,
         /// Text of the panic; at most 1,000 bytes are kept.
@@ -310,6 +312,8 @@ pub enum Mutation {
         reservation: Reservation,
         task: u64,
     },
+    /// Ends the quarantine of a run.
+    ReleaseRun(RunRef),
 }
 
 /// One step of a batch job.

@@ -41,6 +41,18 @@ pub(crate) fn json_payloads(text: &str) -> Payloads {
     }
 }
 
+/// Encodes the value of a search attribute of the type KeywordList.
+pub(crate) fn keyword_list_payload(values: &[String]) -> Payload {
+    let metadata = [("encoding", "json/plain"), ("type", "KeywordList")];
+    Payload {
+        metadata: metadata
+            .map(|(key, value)| (key.to_owned(), value.into()))
+            .into(),
+        data: serde_json::Value::from(values).to_string().into(),
+        ..Payload::default()
+    }
+}
+
 impl<M> Deref for Proto<M> {
     type Target = M;
     fn deref(&self) -> &M {

@@ -164,8 +164,8 @@ pub enum Refusal {
     },
 }
 
-/// An error that stops the node: storage is broken, an entry can't be decoded, or the mutation is
-/// unknown.
+/// An error that is no answer to a request: storage is broken, a record can't be used, or the
+/// mutation is unknown. [`crate::isolate`] decides whether the node stops.
 #[derive(Debug, Clone, PartialEq, thiserror::Error)]
 pub enum Fault {
     /// The tables could not be read.

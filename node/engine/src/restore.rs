@@ -132,7 +132,7 @@ pub fn void_activities(
     let mut set = WriteSet::new(tables, Timestamp::default(), [0; 16], Vec::new())?;
     let prefix = activity_prefix(run);
     let first = match from.as_ref() {
-        Some(key) => Key::from([key, &[0_u8][..]].concat()),
+        Some(key) => crate::tables::keys::key_after(key),
         None => prefix.clone(),
     };
     let found = tables.scan(&first, &prefix_end(&prefix), ACTIVITIES_MAX, false)?;

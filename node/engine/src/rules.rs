@@ -88,6 +88,14 @@ rules! {
         "Queued tasks keep their fairness key, so that queues can be fair.";
     SearchIndex 2
         "Executions have an index for searches by type, status, search attribute and time.";
+    StorableEvents 3
+        "Batches of events are split at 2 MiB, and chains of failures are cut at 80.";
+    WorkBudget 3
+        "A mutation has a budget of work. Namespaces, the configuration and resets have limits.";
+    NoDroppedWork 3
+        "Any number of timers fire, and a child finds its parent after any number of resets. Lost timers are repaired.";
+    QuarantineRelease 3
+        "Quarantined executions are listed, keep their messages, and can be released.";
 }
 
 impl Meta {

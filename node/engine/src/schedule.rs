@@ -18,6 +18,7 @@ pub(crate) use due_times::{Times, next_times};
 
 use crate::execution::{namespace_by_number, namespace_of};
 use crate::id::{ExecutionKind, QueueKey, RunRef, TaskKind};
+use crate::quarantine;
 use crate::read::schedule::{ALREADY_COMPLETED, StoredSchedule, open_schedule, resolve_schedule};
 use crate::reply::{Fault, Refusal, Stop};
 use crate::tables::{
@@ -66,6 +67,14 @@ pub(crate) fn fire(set: &mut WriteSet<'_>, due: Due) -> Result<(), Fault> {
     schedule.advance()
 }
 
+/// Gives a schedule its due item again.
+pub(crate) fn repair(set: &mut WriteSet<'_>, run: &RunRef) -> Result<(), Fault> {
+    if let Some(at) = open_schedule(&*set, run)?.and_then(|stored| stored.progress().due_at) {
+        set.add_due(at, run.clone(), DueKind::Schedule);
+    }
+    Ok(())
+}
+
 /// Deletes all records of a schedule. Its workflows go on.
 pub(crate) fn delete(set: &mut WriteSet<'_>, run: &RunRef) -> Result<(), Fault> {
     if let Some(stored) = open_schedule(&*set, run)? {
@@ -110,6 +119,7 @@ pub(crate) fn queue_of(stored: &StoredSchedule) -> Option<QueueKey> {
 
 impl<'set, 'tables> OpenSchedule<'set, 'tables> {
     fn new(set: &'set mut WriteSet<'tables>, stored: &StoredSchedule) -> Self {
+        set.begin_change(&stored.schedule().run);
         Self {
             set,
             schedule: Box::new(stored.schedule().clone()),
@@ -299,6 +309,9 @@ impl<'set, 'tables> OpenSchedule<'set, 'tables> {
         }
         set.delete(keys::schedule_progress_key(&run));
         set.delete(keys::visibility_key(&run, schedule.created_at, None));
+        if quarantine::end_by_deletion(set, &run, &schedule.quarantined) {
+            schedule.quarantined.clear();
+        }
         schedule.closed_at = Some(now);
         schedule.action = None;
         schedule.spec = Default::default();

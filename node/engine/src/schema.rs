@@ -37,21 +37,12 @@ const DEPTH_MAX: u32 = 128;
 pub(crate) struct Schema {
     /// The first engine version that does not use this schema.
     until: u32,
-    /// Message types by name, with their fields by tag. A field that holds a message has its type.
-    messages: BTreeMap<String, BTreeMap<u32, Option<String>>>,
+    messages: FieldTypes,
 }
 
 impl Schema {
     fn new(until: u32, set: &FileDescriptorSet) -> Self {
-        let field = |field: &FieldDescriptorProto| {
-            let tag = u32::try_from(field.number()).unwrap_or_default();
-            let inner = field.type_name().strip_prefix('.').map(str::to_owned);
-            (tag, inner)
-        };
-        let messages = messages(set)
-            .into_iter()
-            .map(|(name, message)| (name, message.field.iter().map(field).collect()))
-            .collect();
+        let messages = field_types(set);
         Self { until, messages }
     }
 
@@ -76,9 +67,7 @@ impl Schema {
                 continue;
             };
             let content = self.known_fields(message, content, depth - 1);
-            encoding::encode_key(field.tag, WireType::LengthDelimited, &mut known);
-            encoding::encode_varint(content.len() as u64, &mut known);
-            known.extend(content);
+            put_field(field.tag, &content, &mut known);
         }
         known.extend(rest);
         known
@@ -89,50 +78,62 @@ impl Schema {
         M::decode(Bytes::from(known))
     }
 
-    fn strip<M: Message + Name + Default>(&self, request: &mut Proto<M>) {
-        let known = self.decode(&request.encode_to_vec());
-        *request = Proto(known.expect("what was just encoded can be decoded"));
-    }
-
     /// Returns a mutation whose requests have only known fields.
     pub(crate) fn known_part(&self, mutation: &Mutation) -> Mutation {
         let mut known = mutation.clone();
-        match &mut known {
-            Mutation::RegisterNamespace { request, .. } => self.strip(request),
-            Mutation::UpdateNamespace(request) => self.strip(request),
-            Mutation::StartWorkflowExecution(request) => self.strip(request),
-            Mutation::SignalWorkflowExecution(request) => self.strip(request),
-            Mutation::SignalWithStartWorkflowExecution(request) => self.strip(request),
-            Mutation::RequestCancelWorkflowExecution(request) => self.strip(request),
-            Mutation::TerminateWorkflowExecution(request) => self.strip(request),
-            Mutation::RespondWorkflowTaskCompleted { request, .. } => self.strip(request),
-            Mutation::RespondWorkflowTaskFailed { request, .. } => self.strip(request),
-            Mutation::RespondActivityTaskCompleted { request, .. } => self.strip(request),
-            Mutation::RespondActivityTaskFailed { request, .. } => self.strip(request),
-            Mutation::RespondActivityTaskCanceled { request, .. } => self.strip(request),
-            Mutation::RecordActivityTaskHeartbeat { request, .. } => self.strip(request),
-            Mutation::UpdateWorkflowExecution(request) => self.strip(request),
+        self.edit_all(&mut known);
+        known
+    }
+}
+
+impl RequestEdit for Schema {
+    fn edit<M: Name + Default>(&self, request: &mut Proto<M>) {
+        let known = self.decode(&request.encode_to_vec());
+        *request = Proto(known.expect("what was just encoded can be decoded"));
+    }
+}
+
+/// Changes Temporal's messages inside a mutation, whatever their type.
+pub(crate) trait RequestEdit {
+    fn edit<M: Name + Default>(&self, request: &mut Proto<M>);
+
+    fn edit_all(&self, mutation: &mut Mutation) {
+        match mutation {
+            Mutation::RegisterNamespace { request, .. } => self.edit(request),
+            Mutation::UpdateNamespace(request) => self.edit(request),
+            Mutation::StartWorkflowExecution(request) => self.edit(request),
+            Mutation::SignalWorkflowExecution(request) => self.edit(request),
+            Mutation::SignalWithStartWorkflowExecution(request) => self.edit(request),
+            Mutation::RequestCancelWorkflowExecution(request) => self.edit(request),
+            Mutation::TerminateWorkflowExecution(request) => self.edit(request),
+            Mutation::RespondWorkflowTaskCompleted { request, .. } => self.edit(request),
+            Mutation::RespondWorkflowTaskFailed { request, .. } => self.edit(request),
+            Mutation::RespondActivityTaskCompleted { request, .. } => self.edit(request),
+            Mutation::RespondActivityTaskFailed { request, .. } => self.edit(request),
+            Mutation::RespondActivityTaskCanceled { request, .. } => self.edit(request),
+            Mutation::RecordActivityTaskHeartbeat { request, .. } => self.edit(request),
+            Mutation::UpdateWorkflowExecution(request) => self.edit(request),
             Mutation::ExecuteMultiOperation { start, update } => {
-                self.strip(start);
-                self.strip(update);
+                self.edit(start);
+                self.edit(update);
             }
-            Mutation::ResetWorkflowExecution(request) => self.strip(request),
-            Mutation::ShutdownWorkerInstance(request) => self.strip(request),
-            Mutation::StartActivityExecution(request) => self.strip(request),
-            Mutation::RequestCancelActivityExecution(request) => self.strip(request),
-            Mutation::TerminateActivityExecution(request) => self.strip(request),
-            Mutation::DeleteActivityExecution(request) => self.strip(request),
-            Mutation::CreateSchedule(request) => self.strip(request),
-            Mutation::UpdateSchedule(request) => self.strip(request),
-            Mutation::PatchSchedule(request) => self.strip(request),
-            Mutation::DeleteSchedule(request) => self.strip(request),
-            Mutation::StartBatchOperation(request) => self.strip(request),
-            Mutation::StopBatchOperation(request) => self.strip(request),
-            Mutation::UpdateTaskQueueConfig(request) => self.strip(request),
-            Mutation::UpdateWorkflowExecutionOptions(request) => self.strip(request),
+            Mutation::ResetWorkflowExecution(request) => self.edit(request),
+            Mutation::ShutdownWorkerInstance(request) => self.edit(request),
+            Mutation::StartActivityExecution(request) => self.edit(request),
+            Mutation::RequestCancelActivityExecution(request) => self.edit(request),
+            Mutation::TerminateActivityExecution(request) => self.edit(request),
+            Mutation::DeleteActivityExecution(request) => self.edit(request),
+            Mutation::CreateSchedule(request) => self.edit(request),
+            Mutation::UpdateSchedule(request) => self.edit(request),
+            Mutation::PatchSchedule(request) => self.edit(request),
+            Mutation::DeleteSchedule(request) => self.edit(request),
+            Mutation::StartBatchOperation(request) => self.edit(request),
+            Mutation::StopBatchOperation(request) => self.edit(request),
+            Mutation::UpdateTaskQueueConfig(request) => self.edit(request),
+            Mutation::UpdateWorkflowExecutionOptions(request) => self.edit(request),
             Mutation::OperateActivities { operation, .. } => {
                 if let ActivityOperation::UpdateOptions { options, .. } = operation {
-                    self.strip(&mut **options);
+                    self.edit(&mut **options);
                 }
             }
             Mutation::Bootstrap { .. }
@@ -149,6 +150,7 @@ impl Schema {
             | Mutation::ShutdownWorker { .. }
             | Mutation::AbandonStickyQueue(_)
             | Mutation::QuarantineRun { .. }
+            | Mutation::ReleaseRun(_)
             | Mutation::RaiseEngineVersion(_)
             | Mutation::PurgeNamespace(_)
             | Mutation::FailLostWorkflowTask { .. }
@@ -156,7 +158,6 @@ impl Schema {
             | Mutation::DeleteNamespace { .. }
             | Mutation::RemoveSearchAttributes { .. } => {}
         }
-        known
     }
 }
 
@@ -175,16 +176,16 @@ impl WriteSet<'_> {
 }
 
 /// A field of an encoded message.
-struct Field<'a> {
-    tag: u32,
+pub(crate) struct Field<'a> {
+    pub(crate) tag: u32,
     /// The whole field.
-    bytes: &'a [u8],
+    pub(crate) bytes: &'a [u8],
     /// The content, if its length is encoded in front of it.
-    content: Option<&'a [u8]>,
+    pub(crate) content: Option<&'a [u8]>,
 }
 
 /// Takes the next field; `None` at the end or at malformed bytes.
-fn next_field<'a>(rest: &mut &'a [u8]) -> Option<Field<'a>> {
+pub(crate) fn next_field<'a>(rest: &mut &'a [u8]) -> Option<Field<'a>> {
     let mut after = *rest;
     let (tag, wire_type) = encoding::decode_key(&mut after).ok()?;
     let mut content = after;
@@ -201,6 +202,28 @@ fn next_field<'a>(rest: &mut &'a [u8]) -> Option<Field<'a>> {
         bytes,
         content: is_delimited.then_some(content),
     })
+}
+
+/// Appends a field that holds an encoded message.
+pub(crate) fn put_field(tag: u32, content: &[u8], into: &mut Vec<u8>) {
+    encoding::encode_key(tag, WireType::LengthDelimited, into);
+    encoding::encode_varint(content.len() as u64, into);
+    into.extend(content);
+}
+
+/// Message types by name, with their fields by tag. A field that holds a message has its type.
+type FieldTypes = BTreeMap<String, BTreeMap<u32, Option<String>>>;
+
+pub(crate) fn field_types(set: &FileDescriptorSet) -> FieldTypes {
+    let field = |field: &FieldDescriptorProto| {
+        let tag = u32::try_from(field.number()).unwrap_or_default();
+        let inner = field.type_name().strip_prefix('.').map(str::to_owned);
+        (tag, inner)
+    };
+    messages(set)
+        .into_iter()
+        .map(|(name, message)| (name, message.field.iter().map(field).collect()))
+        .collect()
 }
 
 /// Returns all message types by name.

@@ -7,6 +7,7 @@
 mod activity;
 mod activity_run;
 mod batch;
+mod capacity;
 mod child;
 mod closed_queue;
 mod due;
@@ -18,6 +19,7 @@ mod meta;
 mod namespace;
 mod outbox;
 mod posting;
+mod quarantine;
 mod queue;
 mod queue_config;
 mod request;
@@ -31,6 +33,7 @@ mod write_set;
 pub use activity::{Activity, ActivityFields, ActivityState, PauseFields};
 pub use activity_run::{ActivityRun, EndRequest};
 pub use batch::{BatchJob, BatchProgress};
+pub use capacity::{KEY_BYTES_MAX, RECORD_BYTES_MAX};
 pub use child::Child;
 pub use closed_queue::{ClosedQueue, RETENTION as CLOSED_QUEUE_RETENTION};
 pub use due::{Due, DueKind};
@@ -68,7 +71,7 @@ pub mod keys {
     pub use super::batch::batch_progress_key;
     pub use super::child::{child_key, child_prefix};
     pub use super::closed_queue::{closed_queue_key, closed_queue_prefix};
-    pub use super::due::{due_key, due_prefix, due_time};
+    pub use super::due::{due_end, due_key, due_prefix, due_time};
     pub use super::execution_count::{
         execution_count_key, execution_counts, execution_counts_prefix, type_and_status_of_count,
     };
@@ -77,11 +80,12 @@ pub mod keys {
         branch_use_key, branch_use_prefix, buffered_key, buffered_prefix, history_key,
         history_prefix,
     };
-    pub use super::key::{execution_prefix, prefix_end, run_number_of_key};
+    pub use super::key::{execution_prefix, key_after, prefix_end, run_number_of_key};
     pub use super::meta::{SETTINGS, config_key, index_progress_key, meta_key};
     pub use super::namespace::{namespace_key, namespace_name_key, namespace_prefix};
     pub use super::outbox::{message_key, message_of_key, message_ref, outbox_prefix};
     pub use super::posting::{index_prefix, posting_key, postings_prefix, row_of_posting};
+    pub use super::quarantine::{held_key, held_prefix, quarantine_key, quarantine_prefix};
     pub use super::queue::{
         namespace_queues_prefix, queue_of_key, queue_prefix, queue_task_key, queues_prefix,
     };
@@ -91,12 +95,13 @@ pub mod keys {
     pub use super::request::{request_key, request_of_key, request_prefix};
     pub use super::run::run_key;
     pub use super::schedule::schedule_progress_key;
-    pub use super::timer::{timer_key, timer_prefix};
+    pub use super::timer::{timer_key, timer_of_key, timer_prefix};
     pub use super::update::{open_update_key, open_update_prefix, update_key, update_prefix};
     pub use super::visibility::{lists_prefix, visibility_key, visibility_prefix};
 }
 
 use crate::extension::{self, Extended};
+use crate::id::RunRef;
 use crate::proto::Proto;
 use crate::reply::Fault;
 use bytes::Bytes;
@@ -187,6 +192,8 @@ pub enum Record {
     IndexProgress(Vec<u8>),
     /// The number of executions of one type and status.
     ExecutionCount(u64),
+    /// An entry of the index of quarantined executions.
+    Quarantine(RunRef),
 }
 
 impl Record {
@@ -222,7 +229,8 @@ impl Record {
             | Self::QueueConfig(_)
             | Self::Posting
             | Self::IndexProgress(_)
-            | Self::ExecutionCount(_) => Vec::new(),
+            | Self::ExecutionCount(_)
+            | Self::Quarantine(_) => Vec::new(),
         }
     }
 

@@ -126,7 +126,7 @@ pub fn claim(
     set: &mut WriteSet<'_>,
     reservation: &Reservation,
 ) -> Result<Option<Box<AssignedTask>>, Fault> {
-    for _ in 0..STALE_MAX {
+    for _ in 0..set.slice(STALE_MAX) {
         let Some((key, entry)) = first_entry(set, &reservation.queue)? else {
             return Ok(None);
         };
@@ -170,6 +170,7 @@ fn claim_entry(
         TaskKind::Workflow => claim_workflow_task(set, reservation, &entry)?,
         TaskKind::Activity => claim_activity(set, reservation, &entry, sequence)?,
     };
+    set.end_change(&entry.run);
     let Some(task) = assigned.map(Box::new) else {
         return Ok(None);
     };

@@ -178,9 +178,10 @@ pub(crate) fn continue_index(set: &mut WriteSet<'_>) -> Result<(), Fault> {
     let Some(Record::IndexProgress(after)) = progress.as_deref() else {
         return Ok(());
     };
-    let from = [after, &[0_u8][..]].concat();
+    let from = keys::key_after(after);
     let end = keys::prefix_end(&keys::lists_prefix());
-    let rows = set.scan(&from, &end, ROWS_MAX, false)?;
+    let most = set.slice(ROWS_MAX);
+    let rows = set.scan(&from, &end, most, false)?;
     for (key, record) in &rows {
         let Record::Visibility(row) = &**record else {
             return Err(wrong_record(record));
@@ -193,7 +194,7 @@ pub(crate) fn continue_index(set: &mut WriteSet<'_>) -> Result<(), Fault> {
         }
         execution_counts::add(set, &Counted::new(key, row, &attributes), 1)?;
     }
-    match rows.last().filter(|_| rows.len() == ROWS_MAX) {
+    match rows.last().filter(|_| rows.len() == most) {
         Some((last, _)) => go_on_after(set, last),
         None => set.delete(keys::index_progress_key()),
     }

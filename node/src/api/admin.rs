@@ -1,7 +1,7 @@
 //! The AdminService, with which operators and tests ask one node.
 
 use super::status::{convert_fault, convert_refusal};
-use super::{Api, validate};
+use super::{Api, quarantine, validate};
 use crate::shard::Class;
 use bytes::{Bytes, BytesMut};
 use std::sync::Arc;
@@ -219,6 +219,21 @@ impl AdminService for AdminApi {
             .propose_without_reply(Class::Drains, mutation)
             .await?;
         Ok(Response::new(wire::SetConfigResponse {}))
+    }
+
+    async fn list_quarantined(
+        &self,
+        request: Request<wire::ListQuarantinedRequest>,
+    ) -> Result<Response<wire::ListQuarantinedResponse>, Status> {
+        quarantine::list(&self.api, &request.get_ref().page_token).map(Response::new)
+    }
+
+    async fn release_quarantined(
+        &self,
+        request: Request<wire::ReleaseQuarantinedRequest>,
+    ) -> Result<Response<wire::ReleaseQuarantinedResponse>, Status> {
+        quarantine::release(&self.api, &request.get_ref().handle).await?;
+        Ok(Response::new(wire::ReleaseQuarantinedResponse {}))
     }
 
     /// Reads this node's own applied state, never the leader's.

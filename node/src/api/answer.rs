@@ -40,7 +40,7 @@ fn present(history: Bytes) -> Bytes {
     if history.is_empty() {
         EMPTY_HISTORY
     } else {
-        history
+        history::for_clients(history)
     }
 }
 

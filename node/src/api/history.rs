@@ -74,7 +74,7 @@ pub(crate) async fn get_workflow_execution_history_reverse(
         })
     });
     Ok(wire::GetWorkflowExecutionHistoryReverseResponse {
-        history: page.events,
+        history: history::for_clients(page.events),
         next_page_token: next_page_token.unwrap_or_default(),
     })
 }
@@ -235,7 +235,7 @@ impl Reading<'_> {
 
 fn response(history: Bytes, next_page_token: Bytes) -> wire::GetWorkflowExecutionHistoryResponse {
     wire::GetWorkflowExecutionHistoryResponse {
-        history,
+        history: history::for_clients(history),
         next_page_token,
         ..Default::default()
     }

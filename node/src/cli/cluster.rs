@@ -1,10 +1,12 @@
 //! `steadfast cluster`: shows a running cluster, and changes its members.
 
 mod dynamic_config;
+mod quarantine;
 mod status;
 mod survey;
 
 pub use dynamic_config::ConfigAction;
+pub use quarantine::QuarantineAction;
 
 use crate::cli::{Failure, Output, one_thread_runtime, say};
 use crate::config;
@@ -66,6 +68,9 @@ pub enum Action {
     /// Show or change the dynamic configuration of the running cluster
     #[command(subcommand)]
     Config(ConfigAction),
+    /// List or release executions that were set aside because they met a bug
+    #[command(subcommand)]
+    Quarantine(QuarantineAction),
     /// Check that all nodes hold the same state
     Digest,
 }
@@ -156,6 +161,9 @@ async fn act(args: ClusterArgs) -> Result<(), Failure> {
         Action::Digest => digest(&status, args.output).await,
         Action::Config(action) => {
             dynamic_config::act(action, &mut near, &status, args.output).await
+        }
+        Action::Quarantine(action) => {
+            quarantine::act(action, leader_of(&mut near, &status).await?, args.output).await
         }
         Action::Add(add) => {
             let member = admin::Member {

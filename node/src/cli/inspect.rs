@@ -276,6 +276,7 @@ fn record_kind(record: &Record) -> &'static str {
         Record::Posting => "posting",
         Record::IndexProgress(_) => "index_progress",
         Record::ExecutionCount(_) => "execution_count",
+        Record::Quarantine(_) => "quarantine",
         Record::HistoryBatch(_) => "history_batch",
         Record::BufferedEvent(_) => "buffered_event",
         Record::Activity(_) => "activity",

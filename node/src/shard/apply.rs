@@ -6,23 +6,19 @@ use super::item::{self, LogItem};
 use super::record::convert_changes;
 use super::{Core, StateRecord};
 use bytes::Bytes;
-use std::any::Any;
 use std::collections::BTreeSet;
-use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
+use steadfast_engine::isolate::{Broken, apply_isolated};
 use steadfast_engine::mutation::Proposed;
 use steadfast_engine::read::namespace;
-use steadfast_engine::tables::Changes;
-use steadfast_engine::{Applied, Effect, Mutation, Refusal, Tables};
+use steadfast_engine::{Applied, Effect, Mutation};
 use steadfast_planted::{Bug, planted};
 use steadfast_raft::{
     Committed, Content, Fault, MissingFile, Position, SnapshotFiles, SnapshotSource, SnapshotStage,
     StateMachine, WholeSnapshot,
 };
 use steadfast_storage::state::{Manifest, PinnedManifest, Staged, Staging, StateStore};
-
-/// Limit of a panic's text that is kept with the quarantined run, in bytes.
-const REASON_BYTES: usize = 1_000;
 
 /// The shard's state machine, driven by Raft.
 #[derive(Debug)]
@@ -91,20 +87,19 @@ impl Machine {
         if let Mutation::RaiseEngineVersion(version) = *proposed.mutation {
             check_engine_version(core, version)?;
         }
-        let view = core.view();
-        let caught = catch_unwind(AssertUnwindSafe(|| {
-            steadfast_engine::apply(&view, proposed)
-        }));
+        let isolated = apply_isolated(&core.view(), proposed).map_err(Fault::new)?;
+        core.telemetry
+            .mutation_steps_max
+            .fetch_max(isolated.steps, Ordering::Relaxed);
+        if let Some(broken) = isolated.broken {
+            report_broken(core, &proposed.mutation, broken);
+        }
         let Applied {
             reply,
             changes,
             effects,
             transitions: _,
-        } = match caught {
-            Ok(applied) => applied.map_err(Fault::new)?,
-            Err(panic) => quarantine_after_panic(core, &view, proposed, &*panic),
-        };
-        drop(view);
+        } = isolated.applied;
         core.time.applied(proposed.now);
         core.store.merge(convert_changes(changes), position);
         let used: BTreeSet<_> = effects
@@ -149,34 +144,19 @@ fn check_engine_version(core: &Core, version: u32) -> Result<(), Fault> {
     )))
 }
 
-/// Changes nothing, and proposes to quarantine the run, so that one bug does not stop a cluster.
-fn quarantine_after_panic(
-    core: &Core,
-    view: &dyn Tables,
-    proposed: &Proposed,
-    panic: &(dyn Any + Send),
-) -> Applied {
-    let text = panic.downcast_ref::<&str>().map(|text| (*text).to_owned());
-    let text = text.or_else(|| panic.downcast_ref::<String>().cloned());
-    let mut reason = text.unwrap_or_else(|| "a panic without a text".to_owned());
-    let end = (0..=REASON_BYTES.min(reason.len()))
-        .rev()
-        .find(|end| reason.is_char_boundary(*end));
-    reason.truncate(end.unwrap_or_default());
-    let kind = proposed.mutation.name();
-    tracing::error!(kind, reason, "a mutation panicked; nothing was changed");
+/// Counts a mutation that met a bug, and proposes to quarantine the execution that caused it.
+fn report_broken(core: &Core, mutation: &Mutation, Broken { reason, run }: Broken) {
+    tracing::error!(
+        kind = mutation.name(),
+        reason,
+        execution = run.as_ref().map(|run| &run.id),
+        "a mutation met a bug and changed nothing; see `steadfast cluster quarantine list`"
+    );
     core.telemetry.panics.add(1);
-    core.as_leader(|office| {
-        if let Ok(Some(run)) = proposed.mutation.run(view) {
-            let reason = reason.clone();
-            core.propose_detached(office, Mutation::QuarantineRun { run, reason });
-        }
-    });
-    Applied {
-        reply: Err(Refusal::Quarantined(format!("internal error: {reason}"))),
-        changes: Changes::new(),
-        effects: Vec::new(),
-        transitions: Vec::new(),
+    if let Some(run) = run {
+        core.as_leader(|office| {
+            core.propose_detached(office, Mutation::QuarantineRun { run, reason })
+        });
     }
 }
 

@@ -2,6 +2,10 @@
 
 use super::Core;
 use crate::telemetry::Page;
+use steadfast_engine::quarantine;
+
+/// Limits the quarantined executions that the gauge counts.
+const QUARANTINED_MAX: usize = 10_000;
 
 pub(super) fn render(core: &Core, page: &mut Page) {
     core.telemetry.render(page);
@@ -25,6 +29,9 @@ pub(super) fn render(core: &Core, page: &mut Page) {
     page.gauge("voters", reach.voters().len() as u64);
     page.gauge("reachable_voters", reach.reachable_voters().len() as u64);
     page.gauge("states_differ", core.unsound());
+    if let Ok(runs) = quarantine::list(&core.view(), 0, QUARANTINED_MAX) {
+        page.gauge("quarantined_executions", runs.len() as u64);
+    }
     let state = core.store.counters();
     page.gauge("overlay_records", state.overlay_records);
     page.gauge("overlay_bytes", state.overlay_bytes);

@@ -3,13 +3,15 @@
 use prost::Message;
 use std::ops::{Bound, Range};
 use std::sync::Arc;
-use steadfast_engine::tables::{Changes, keys::SETTINGS};
+use steadfast_engine::tables::{Changes, KEY_BYTES_MAX, RECORD_BYTES_MAX, keys::SETTINGS};
 use steadfast_engine::{Fault, Key, Record, Tables};
 use steadfast_planted::{Bug, planted};
 use steadfast_storage::codec;
 use steadfast_storage::state::{self, DecodeError, MAX_VALUE_BYTES, StateFault};
 
 const VALUE_BYTES: u64 = MAX_VALUE_BYTES as u64 - 1;
+// The storage can hold all that the engine writes.
+const _: () = assert!(RECORD_BYTES_MAX <= VALUE_BYTES && KEY_BYTES_MAX <= state::MAX_KEY_BYTES);
 
 /// A record of the state. Views share it through the `Arc`.
 #[derive(Debug, Clone)]
@@ -19,8 +21,7 @@ impl state::Record for StateRecord {
     fn encode(&self) -> Vec<u8> {
         match codec::encode(&*self.0, VALUE_BYTES) {
             Ok(bytes) => bytes,
-            // Requests are limited to 4 MiB, and the engine's limits keep records far below this
-            // bound.
+            // The engine's write set refuses larger records.
             Err(error) => panic!("a record fits its bound: {error}"),
         }
     }
@@ -71,6 +72,7 @@ impl state::Record for StateRecord {
             | Record::Visibility(_)
             | Record::OpenUpdate(_)
             | Record::ClosedQueue(_)
+            | Record::Quarantine(_)
             | Record::IndexProgress(_) => 256,
             Record::Posting | Record::ExecutionCount(_) => 64,
         }

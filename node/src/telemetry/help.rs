@@ -72,6 +72,10 @@ const HELP: &[(&str, &str)] = &[
         "Bytes written while merging state files",
     ),
     ("merges_total", "Merges of state files"),
+    (
+        "mutation_steps_max",
+        "The most steps of work that one mutation has done",
+    ),
     ("mutations_total", "Applied mutations by kind"),
     ("namespace_rpcs_total", "Calls by namespace and gRPC code"),
     ("open_files", "Files and sockets that the process has open"),
@@ -106,6 +110,10 @@ const HELP: &[(&str, &str)] = &[
     (
         "purged_index",
         "The last log entry that was deleted after a snapshot",
+    ),
+    (
+        "quarantined_executions",
+        "Executions that met a bug and wait for their release; counts up to 10,000",
     ),
     ("queries_waiting", "Queries that wait for a worker"),
     (

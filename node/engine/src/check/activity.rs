@@ -1,11 +1,11 @@
 //! Checks standalone activities: their attempts, due times and rows in the list.
 
-use super::Report;
+use super::{Report, pending};
 use crate::execution::activity::timeout::expected_due_items;
 use crate::read;
 use crate::reply::Fault;
-use crate::tables::keys::{due_key, queue_task_key, visibility_key};
-use crate::tables::{ActivityRun, ActivityState, Record, Tables};
+use crate::tables::keys::{due_key, visibility_key};
+use crate::tables::{ActivityRun, Record, Tables};
 
 pub(super) fn check(
     tables: &dyn Tables,
@@ -25,16 +25,15 @@ pub(super) fn check(
         format!("{}: only a closed activity has an outcome", name())
     });
     let activity = read::activity::attempts(tables, run)?;
-    for (at, kind) in expected_due_items(&activity) {
-        let is_due = tables.get(&due_key(at, &run.run, &kind))?.is_some();
-        report.require(is_due == run.closed_at.is_none(), || {
-            format!("{}: {kind:?} at {at:?}: {is_due}", name())
-        });
-    }
-    if let (ActivityState::Queued { task }, None) = (activity.state, run.closed_at) {
-        let key = queue_task_key(&activity.queue(run.run.namespace), task);
-        let is_queued = tables.get(&key)?.is_some();
-        report.require(is_queued, || format!("{}: it is in no queue", name()));
+    if run.closed_at.is_some() {
+        for (at, kind) in expected_due_items(&activity) {
+            let is_due = tables.get(&due_key(at, &run.run, &kind))?.is_some();
+            report.require(!is_due, || {
+                format!("{}: {kind:?} is due after its end", name())
+            });
+        }
+    } else if run.quarantined.is_empty() {
+        pending::check(tables, &run.run, report)?;
     }
     Ok(())
 }

@@ -1,11 +1,11 @@
 //! Checks a run's history: event ids have no gaps, and each event refers to the right earlier events.
 
 use super::{Report, for_each};
+use crate::causes;
 use crate::event::Attributes;
 use crate::read;
 use crate::reply::Fault;
 use crate::tables::{Record, Run, Tables, keys};
-use prost::Message;
 use std::collections::BTreeMap;
 use steadfast_proto::temporal::enums::v1::EventType;
 use steadfast_proto::temporal::history::v1::{History, HistoryEvent};
@@ -27,14 +27,14 @@ pub(super) fn check(tables: &dyn Tables, run: &Run, report: &mut Report) -> Resu
             };
             next = page.next;
             bytes += page.events.len();
-            let decoded = History::decode(page.events).unwrap_or_default();
+            let decoded = causes::decode::<History>(page.events).unwrap_or_default();
             events.extend(decoded.events);
         }
     }
     for_each(tables, &keys::history_prefix(&run.run), |_, record| {
         if let Record::HistoryBatch(batch) = record {
             bytes += batch.events.len();
-            let decoded = History::decode(batch.events.clone()).unwrap_or_default();
+            let decoded = causes::decode::<History>(batch.events.clone()).unwrap_or_default();
             report.require(decoded.events.len() == batch.count as usize, || {
                 format!("{}: a batch does not hold what it counts", name())
             });

@@ -159,7 +159,9 @@ fn is_due_item_current(
         | DueKind::Schedule
         | DueKind::ScheduledWorkflowClosed { .. }
         | DueKind::NamespaceDeletion { .. }
-        | DueKind::SearchIndex => false,
+        | DueKind::SearchIndex
+        | DueKind::RepairAll { .. } => false,
+        DueKind::Repair { .. } => true,
     })
 }
 

@@ -38,6 +38,13 @@ pub(super) fn check(
             messages.insert((run.clone(), message.initiated_event_id, subject));
         }
     })?;
+    for_each(tables, &keys::held_prefix(), |_, record| {
+        if let Record::Message(message) = record
+            && let Some((run, subject)) = find_waiting_run(message)
+        {
+            messages.insert((run.clone(), message.initiated_event_id, subject));
+        }
+    })?;
     let has_message = |run: &RunRef, id: i64, subject: MessageSubject| {
         messages.contains(&(run.clone(), id, subject))
     };

@@ -3,6 +3,7 @@
 //! last.
 
 use super::{Execution, child};
+use crate::causes;
 use crate::command::timer;
 use crate::event::{Attributes, NewEvent};
 use crate::reply::Fault;
@@ -65,7 +66,8 @@ impl Execution<'_, '_> {
     /// the closing completion's own commands can be left here.
     pub(super) fn drop_buffered(&mut self) -> Result<(), Fault> {
         if self.run.buffered_count > 0 {
-            for (key, _) in self.buffered()? {
+            let prefix = keys::buffered_prefix(&self.run.run);
+            for (key, _) in self.set.scan_prefix(&prefix, usize::MAX, false)? {
                 self.set.delete(key);
             }
             self.run.buffered_count = 0;
@@ -116,7 +118,7 @@ impl Execution<'_, '_> {
         let prefix = keys::buffered_prefix(&self.run.run);
         let records = self.set.scan_prefix(&prefix, count, false)?;
         let decode = |(key, record): (Key, std::sync::Arc<Record>)| match record.as_ref() {
-            Record::BufferedEvent(buffered) => HistoryEvent::decode(buffered.event.clone())
+            Record::BufferedEvent(buffered) => causes::decode(buffered.event.clone())
                 .map(|event| (key, event))
                 .map_err(|error| Fault::Decode(error.to_string())),
             other => Err(crate::tables::wrong_record(other)),

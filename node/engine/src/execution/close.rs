@@ -72,7 +72,10 @@ impl Execution<'_, '_> {
             return Ok(());
         }
         let prefix = keys::timer_prefix(&self.run.run);
-        for (key, record) in self.set.scan_prefix(&prefix, TIMERS_MAX, false)? {
+        for (key, record) in self
+            .set
+            .scan_prefix(&prefix, self.set.slice(TIMERS_MAX), false)?
+        {
             let Record::UserTimer(timer) = record.as_ref() else {
                 return Err(crate::tables::wrong_record(&record));
             };

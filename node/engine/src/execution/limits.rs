@@ -4,6 +4,7 @@ use super::{Closing, Execution, HISTORY_SERVICE, TaskFailure};
 use crate::event::{Attributes, NewEvent};
 use crate::limits::BUFFERED_EVENTS_MAX;
 use crate::reply::Fault;
+use crate::rules::Rule;
 use crate::tables::{OverLimit, WorkflowTaskKind};
 use steadfast_proto::temporal::enums::v1::{WorkflowExecutionStatus, WorkflowTaskFailedCause};
 use steadfast_proto::temporal::history::v1::WorkflowExecutionTerminatedEventAttributes;
@@ -66,6 +67,16 @@ impl Execution<'_, '_> {
         } else {
             None
         }
+    }
+
+    /// Terminates a run that is deleted next.
+    pub(crate) fn terminate_for_deletion(mut self, reason: &str) -> Result<(), Fault> {
+        if !self.run.quarantined.is_empty() && self.set.follows(Rule::QuarantineRelease) {
+            // A buffered event may be the cause of the quarantine.
+            self.drop_buffered()?;
+        }
+        self.terminate(reason, None, HISTORY_SERVICE, Vec::new())?;
+        self.finish()
     }
 
     /// Terminates the run, whatever its state.

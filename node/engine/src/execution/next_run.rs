@@ -5,15 +5,15 @@ use super::{Execution, Opening, child};
 use crate::cron::Cron;
 use crate::event::Attributes;
 use crate::id::{RunRef, run_number};
+use crate::read::history::decode_events;
 use crate::reply::Fault;
 use crate::retry;
 use crate::tables::{Record, WriteSet, keys};
 use crate::time::{Span, Timestamp};
-use prost::Message;
 use steadfast_proto::temporal::common::v1::Payloads;
 use steadfast_proto::temporal::enums::v1::{ContinueAsNewInitiator, RetryState};
 use steadfast_proto::temporal::failure::v1::Failure;
-use steadfast_proto::temporal::history::v1::{History, WorkflowExecutionStartedEventAttributes};
+use steadfast_proto::temporal::history::v1::WorkflowExecutionStartedEventAttributes;
 
 /// A run that is opened once its predecessor has been written.
 #[derive(Debug)]
@@ -71,10 +71,7 @@ impl Execution<'_, '_> {
         let Some(Record::HistoryBatch(batch)) = record.as_deref() else {
             return Err(Fault::Decode("a run has no first history batch".to_owned()));
         };
-        let history = History::decode(batch.events.clone())
-            .map_err(|error| Fault::Decode(error.to_string()))?;
-        match history
-            .events
+        match decode_events(batch.events.clone())?
             .into_iter()
             .next()
             .and_then(|event| event.attributes)

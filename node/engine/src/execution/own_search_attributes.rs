@@ -2,11 +2,10 @@
 //! failures of its workflow tasks, and the types of its paused activities.
 
 use super::Execution;
-use crate::proto::Proto;
+use crate::proto::{Proto, keyword_list_payload};
 use crate::reply::Fault;
 use crate::tables::{Record, keys, wrong_record};
 use std::collections::BTreeSet;
-use steadfast_proto::temporal::common::v1::Payload;
 
 const BUILD_IDS: &str = "BuildIds";
 const BINARY_CHECKSUMS: &str = "BinaryChecksums";
@@ -15,7 +14,7 @@ const UNVERSIONED: &str = "unversioned";
 const BUILDS_MAX: usize = 20;
 
 const PAUSE_INFO: &str = "TemporalPauseInfo";
-const REPORTED_PROBLEMS: &str = "TemporalReportedProblems";
+pub(crate) const REPORTED_PROBLEMS: &str = "TemporalReportedProblems";
 /// From this number of consecutive failures or time-outs on, a run is reported as a problem.
 const PROBLEM_ATTEMPTS: i32 = 5;
 
@@ -95,19 +94,7 @@ impl Execution<'_, '_> {
     }
 
     fn set_keyword_list(&mut self, name: &str, values: &[String]) {
-        let Ok(json) = serde_json::to_vec(values) else {
-            return;
-        };
-        let mut payload = Payload {
-            data: json.into(),
-            ..Payload::default()
-        };
-        payload
-            .metadata
-            .insert("encoding".to_owned(), "json/plain".into());
-        payload
-            .metadata
-            .insert("type".to_owned(), "KeywordList".into());
+        let payload = keyword_list_payload(values);
         self.run
             .search_attributes
             .insert(name.to_owned(), Proto(payload));

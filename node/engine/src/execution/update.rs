@@ -46,6 +46,7 @@ use super::Execution;
 use crate::effect::{Effect, UpdateEnd};
 use crate::proto::Proto;
 use crate::reply::{Fault, Refusal};
+use crate::rules::Rule;
 use crate::tables::{
     Key, Limits, Record, Run, Update, UpdateState, WorkflowTask, keys, wrong_record,
 };
@@ -61,8 +62,8 @@ use steadfast_proto::temporal::update::v1::Request;
 pub const ACCEPTED_UPDATE_COMPLETED_WORKFLOW: &str = "AcceptedUpdateCompletedWorkflow";
 /// Type of the failure of an update that the worker left without an answer.
 const UNPROCESSED_UPDATE: &str = "UnprocessedUpdate";
-/// Limits the open updates per read; far above any sensible limit of open updates.
-const OPEN_UPDATES_MAX: usize = 5_000;
+/// Older rules read only this many open updates, whatever the configuration allows.
+const OLDER_OPEN_UPDATES_MAX: usize = 5_000;
 
 /// An open update, its id and the key of its entry in the order of admission.
 struct OpenUpdate {
@@ -162,7 +163,11 @@ impl Execution<'_, '_> {
             return Ok(Vec::new());
         }
         let prefix = keys::open_update_prefix(&self.run.run);
-        let entries = self.set.scan_prefix(&prefix, OPEN_UPDATES_MAX, false)?;
+        let most = match self.set.follows(Rule::NoDroppedWork) {
+            true => usize::MAX,
+            false => OLDER_OPEN_UPDATES_MAX,
+        };
+        let entries = self.set.scan_prefix(&prefix, most, false)?;
         let open = |(key, record): (Key, std::sync::Arc<Record>)| {
             let Record::OpenUpdate(update_id) = record.as_ref() else {
                 return Err(wrong_record(&record));

@@ -173,7 +173,7 @@ impl Execution<'_, '_> {
         Span(timeout.0 + growth.0 - jitter)
     }
 
-    pub(super) fn queue_workflow_task(&mut self, queue: &QueueKey) {
+    pub(crate) fn queue_workflow_task(&mut self, queue: &QueueKey) {
         let Some(task) = self.run.workflow_task.as_mut() else {
             return;
         };

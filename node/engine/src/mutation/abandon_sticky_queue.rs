@@ -3,6 +3,7 @@
 
 use super::handler::{Handler, Source};
 use super::target;
+use crate::effect::Effect;
 use crate::execution::Execution;
 use crate::id::QueueKey;
 use crate::read;
@@ -19,8 +20,15 @@ impl Handler for AbandonStickyQueue<'_> {
 
     fn apply(&self, set: &mut WriteSet<'_>) -> Result<Reply, Stop> {
         let Self(queue) = *self;
-        let entries = set.scan_prefix(&keys::queue_prefix(queue), TASKS_MAX, false)?;
-        for (key, record) in entries {
+        let entries = set.scan_prefix(&keys::queue_prefix(queue), TASKS_MAX + 1, false)?;
+        for (moved, (key, record)) in entries.into_iter().enumerate() {
+            if moved == TASKS_MAX || moved > 0 && set.must_pause() {
+                // Makes the leader look at this queue again.
+                set.effects.push(Effect::TaskQueued {
+                    queue: queue.clone(),
+                });
+                break;
+            }
             let Record::QueueTask(entry) = record.as_ref() else {
                 return Err(wrong_record(&record).into());
             };

@@ -1,10 +1,11 @@
 //! AddSearchAttributes of the operator service.
 
 use super::handler::{Handler, Source};
+use super::settings_size;
 use crate::execution::namespace_of;
 use crate::namespace;
 use crate::reply::{Refusal, Reply, Stop};
-use crate::tables::WriteSet;
+use crate::tables::{Tables, WriteSet};
 
 pub(super) struct AddSearchAttributes<'a> {
     pub(super) namespace: &'a str,
@@ -13,6 +14,10 @@ pub(super) struct AddSearchAttributes<'a> {
 
 impl Handler for AddSearchAttributes<'_> {
     const SOURCE: Source = Source::Shell;
+
+    fn check(&self, tables: &dyn Tables) -> Result<(), Stop> {
+        settings_size::check(tables, self, "the namespace")
+    }
 
     /// Adds all attributes, or none if one is refused.
     fn apply(&self, set: &mut WriteSet<'_>) -> Result<Reply, Stop> {

@@ -4,9 +4,10 @@
 
 use super::handler::{Handler, Source};
 use crate::effect::Effect;
-use crate::execution::{Execution, HISTORY_SERVICE};
+use crate::execution::Execution;
 use crate::id::RunRef;
 use crate::mutation::ExecutionTarget;
+use crate::quarantine;
 use crate::reply::{Fault, Reply, Stop};
 use crate::tables::{DueKind, Run, WriteSet, keys, run_prefix};
 use crate::visibility;
@@ -22,11 +23,10 @@ impl Handler for DeleteWorkflowExecution<'_> {
     /// Terminates the workflow if it is running, then deletes the first slice.
     fn apply(&self, set: &mut WriteSet<'_>) -> Result<Reply, Stop> {
         let Self(target) = *self;
-        let mut execution = Execution::find_any(set, target)?;
+        let execution = Execution::find_any(set, target)?;
         let run = execution.run.run.clone();
         if execution.is_open() {
-            execution.terminate("deleted", None, HISTORY_SERVICE, Vec::new())?;
-            execution.finish()?;
+            execution.terminate_for_deletion("deleted")?;
         }
         let more = delete_first_slice(set, &run)?;
         if more {
@@ -70,6 +70,7 @@ fn delete_run(set: &mut WriteSet<'_>, run: &RunRef) -> Result<bool, Fault> {
             // that.
             return Ok(true);
         }
+        quarantine::end_by_deletion(set, run, &record.quarantined);
         delete_visibility_row(set, &record)?;
         set.delete(keys::run_key(run));
         release_branches(set, &record)?;
@@ -109,21 +110,22 @@ fn release_branches(set: &mut WriteSet<'_>, run: &Run) -> Result<(), Fault> {
 pub(super) fn delete_slice(set: &mut WriteSet<'_>, run: &RunRef) -> Result<bool, Fault> {
     let uses = keys::branch_use_prefix(run);
     let is_used = !set.scan_prefix(&uses, 1, false)?.is_empty();
+    let most = set.slice(SLICE_RECORDS);
     let records = if is_used {
         // Another run shares this history. It is deleted with the last run that uses it.
         let (start, after) = (
             run_prefix(run),
             keys::prefix_end(&keys::history_prefix(run)),
         );
-        let mut records = set.scan(&start, &uses, SLICE_RECORDS + 1, false)?;
+        let mut records = set.scan(&start, &uses, most + 1, false)?;
         let end = keys::prefix_end(&start);
-        records.extend(set.scan(&after, &end, SLICE_RECORDS + 1, false)?);
+        records.extend(set.scan(&after, &end, most + 1, false)?);
         records
     } else {
-        set.scan_prefix(&run_prefix(run), SLICE_RECORDS + 1, false)?
+        set.scan_prefix(&run_prefix(run), most + 1, false)?
     };
-    let more = records.len() > SLICE_RECORDS;
-    for (key, _) in records.into_iter().take(SLICE_RECORDS) {
+    let more = records.len() > most;
+    for (key, _) in records.into_iter().take(most) {
         set.delete(key);
     }
     Ok(more)

@@ -11,15 +11,17 @@ use super::handler::{Handler, Source};
 use super::target;
 use crate::execution::Execution;
 use crate::id::{QueueKey, RunRef, TaskKind};
+use crate::quarantine;
 use crate::read::{self, StoredRun};
 use crate::reply::{Fault, Refusal, Reply, Stop};
+use crate::rules::Rule;
 use crate::tables::{
-    ExternalTarget, MessageBody, MessageRef, Record, Tables, WriteSet, keys, wrong_record,
+    ExternalTarget, Message, MessageBody, MessageRef, Record, Tables, WriteSet, keys, wrong_record,
 };
 use steadfast_planted::{Bug, planted};
 
-/// Limits the chain of resets that is followed to find a child's parent.
-const RESETS_FOLLOWED_MAX: usize = 100;
+/// Older rules follow only this many resets to find a child's parent.
+const OLDER_RESETS_MAX: usize = 100;
 
 pub(super) struct DeliverMessage<'a>(pub(super) &'a MessageRef);
 
@@ -34,12 +36,17 @@ impl Handler for DeliverMessage<'_> {
             Some(other) => return Err(wrong_record(other).into()),
             None => return Err(Refusal::NotFound("the message was delivered".to_owned()).into()),
         };
+        if set.follows(Rule::QuarantineRelease) {
+            if let Some(run) = find_quarantined(set, &message)? {
+                quarantine::hold(set, &run, key, Record::Message(message));
+                return Ok(Reply::Done);
+            }
+        } else if quarantine::contains(set, &message.source)? {
+            set.delete(key);
+            return Ok(Reply::Done);
+        }
         if !planted(Bug::MessageDeliveredTwice) || set.draw()[0].is_multiple_of(2) {
             set.delete(key);
-        }
-        if is_quarantined(set, &message.source)? {
-            // Messages of a quarantined run are dropped: the message may be the cause of its panic.
-            return Ok(Reply::Done);
         }
         let (source, initiated) = (message.source, message.initiated_event_id);
         match message.body {
@@ -80,7 +87,7 @@ impl Handler for DeliverMessage<'_> {
         Ok(Reply::Done)
     }
 
-    /// Returns the sender. The messages of a quarantined sender are dropped, so the outbox can
+    /// Returns the sender. The messages of a quarantined sender are held, so the outbox can
     /// continue.
     fn run(&self, tables: &dyn Tables) -> Result<Option<RunRef>, Fault> {
         match tables.get(&keys::message_key(*self.0))?.as_deref() {
@@ -94,26 +101,30 @@ impl Handler for DeliverMessage<'_> {
         let Some(Record::Message(message)) = record.as_deref() else {
             return Ok(Vec::new());
         };
-        let run = match &message.body {
-            MessageBody::StartChild(start) => {
-                let queue = start.initiated.task_queue.as_ref();
-                let (kind, name) = (TaskKind::Workflow, queue.map_or("", |queue| &queue.name));
-                return Ok(vec![QueueKey::new(start.namespace, kind, name)]);
-            }
-            MessageBody::ChildStarted { parent, .. }
-            | MessageBody::StartChildFailed { parent, .. }
-            | MessageBody::ChildClosed { parent, .. } => read::run(tables, parent)?,
-            MessageBody::ExternalResult { to, .. } => read::run(tables, to)?,
-            MessageBody::ParentClosed {
-                namespace,
-                workflow_id,
-                ..
-            } => read::resolve(tables, *namespace, workflow_id, "")?.ok(),
-            MessageBody::SignalExternal(signal) => find_receiver(tables, &signal.target)?,
-            MessageBody::RequestCancelExternal(request) => find_receiver(tables, &request.target)?,
-            MessageBody::CloseChildren { .. } => None,
-        };
-        Ok(target::next_queue(run))
+        if let MessageBody::StartChild(start) = &message.body {
+            let queue = start.initiated.task_queue.as_ref();
+            let (kind, name) = (TaskKind::Workflow, queue.map_or("", |queue| &queue.name));
+            return Ok(vec![QueueKey::new(start.namespace, kind, name)]);
+        }
+        Ok(target::next_queue(find_addressee(tables, &message.body)?))
+    }
+}
+
+/// Returns the existing run that a message names.
+fn find_addressee(tables: &dyn Tables, body: &MessageBody) -> Result<Option<StoredRun>, Fault> {
+    match body {
+        MessageBody::ChildStarted { parent, .. }
+        | MessageBody::StartChildFailed { parent, .. }
+        | MessageBody::ChildClosed { parent, .. } => read::run(tables, parent),
+        MessageBody::ExternalResult { to, .. } => read::run(tables, to),
+        MessageBody::ParentClosed {
+            namespace,
+            workflow_id,
+            ..
+        } => read::target::current_run(tables, *namespace, workflow_id),
+        MessageBody::SignalExternal(signal) => find_receiver(tables, &signal.target),
+        MessageBody::RequestCancelExternal(request) => find_receiver(tables, &request.target),
+        MessageBody::StartChild(_) | MessageBody::CloseChildren { .. } => Ok(None),
     }
 }
 
@@ -123,8 +134,26 @@ fn find_receiver(tables: &dyn Tables, target: &ExternalTarget) -> Result<Option<
     Ok(read::resolve(tables, target.namespace, workflow_id, run_id)?.ok())
 }
 
-fn is_quarantined(set: &WriteSet<'_>, run: &RunRef) -> Result<bool, Fault> {
-    Ok(set.run(run)?.is_some_and(|run| !run.quarantined.is_empty()))
+/// Returns the sender or the open receiver of a message, if it is quarantined.
+fn find_quarantined(set: &WriteSet<'_>, message: &Message) -> Result<Option<RunRef>, Fault> {
+    if quarantine::contains(set, &message.source)? {
+        return Ok(Some(message.source.clone()));
+    }
+    let mut receiver = find_addressee(set, &message.body)?;
+    while let Some(run) = receiver.as_ref().filter(|run| run.close.is_some()) {
+        receiver = find_fork(set, &run.run)?;
+    }
+    Ok(receiver
+        .filter(|run| !run.quarantined.is_empty())
+        .map(|run| run.run.clone()))
+}
+
+/// Limits the chain of resets that is followed. Under newer rules the capacity of the mutation does.
+fn resets_max(set: &WriteSet<'_>) -> usize {
+    match set.follows(Rule::NoDroppedWork) {
+        true => usize::MAX,
+        false => OLDER_RESETS_MAX,
+    }
 }
 
 /// Returns the run if it can receive messages: it exists, is open, and is not quarantined.
@@ -144,7 +173,7 @@ fn load_open_parent<'set, 'tables>(
     initiated_event_id: i64,
 ) -> Result<Option<Execution<'set, 'tables>>, Fault> {
     let mut at = parent.clone();
-    for _ in 0..RESETS_FOLLOWED_MAX {
+    for _ in 0..resets_max(set) {
         let Some(next) = find_fork(set, &at)? else {
             break;
         };
@@ -159,7 +188,7 @@ fn load_open_parent<'set, 'tables>(
 /// Returns whether `run` is `base` or was created from it by resets.
 fn is_fork_of(set: &WriteSet<'_>, run: &RunRef, base: &RunRef) -> Result<bool, Fault> {
     let mut at = base.clone();
-    for _ in 0..RESETS_FOLLOWED_MAX {
+    for _ in 0..resets_max(set) {
         if at == *run {
             return Ok(true);
         }
@@ -173,9 +202,10 @@ fn is_fork_of(set: &WriteSet<'_>, run: &RunRef, base: &RunRef) -> Result<bool, F
 
 /// Returns the run that the last reset of `base` created, if that run still exists.
 fn find_fork(set: &WriteSet<'_>, base: &RunRef) -> Result<Option<StoredRun>, Fault> {
-    let Some(run) = set.run(base)?.filter(|run| !run.reset_run_id.is_empty()) else {
+    let Some(run) = read::run(set, base)?.filter(|run| !run.reset_run_id.is_empty()) else {
         return Ok(None);
     };
+    set.budget.spend_record(0);
     let fork = read::resolve(set, base.namespace, &base.id, &run.reset_run_id)?;
     Ok(fork.ok())
 }

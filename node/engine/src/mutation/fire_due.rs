@@ -11,8 +11,11 @@ use crate::execution::{Execution, activity};
 use crate::id::{ExecutionKind, QueueKey, RunRef};
 use crate::namespace;
 use crate::owner::{AnyOwner, Owner};
+use crate::quarantine;
 use crate::read;
+use crate::repair;
 use crate::reply::{Fault, Refusal, Reply, Stop};
+use crate::rules::Rule;
 use crate::schedule;
 use crate::tables::{Due, DueKind, Key, Record, Tables, WriteSet, keys, wrong_record};
 use crate::visibility;
@@ -36,6 +39,16 @@ impl Handler for FireDue<'_> {
         if at > set.now {
             return Err(Refusal::FailedPrecondition("it is not due yet".to_owned()).into());
         }
+        // The release of a quarantined execution derives its other items again.
+        if matches!(
+            due.kind,
+            DueKind::Retention | DueKind::ScheduledWorkflowClosed { .. }
+        ) && set.follows(Rule::QuarantineRelease)
+            && quarantine::contains(set, &due.run)?
+        {
+            quarantine::hold(set, &due.run.clone(), key.clone(), Record::Due(due));
+            return Ok(Reply::Done);
+        }
         if due.kind == DueKind::Retention {
             if !fire_retention(set, &due.run)? {
                 set.delete(key.clone());
@@ -45,20 +58,20 @@ impl Handler for FireDue<'_> {
         set.delete(key.clone());
         if let DueKind::NamespaceDeletion { delete_after } = due.kind {
             namespace::deletion::fire(set, due.run.namespace, delete_after)?;
-            return Ok(Reply::Done);
-        }
-        if due.kind == DueKind::SearchIndex {
+        } else if due.kind == DueKind::SearchIndex {
             visibility::continue_index(set)?;
-            return Ok(Reply::Done);
-        }
-        if due.run.kind == ExecutionKind::Schedule {
+        } else if let DueKind::Repair { from } = due.kind {
+            repair::one(set, &due.run, from)?;
+        } else if let DueKind::RepairAll { from } = due.kind {
+            repair::all(set, from)?;
+        } else if due.run.kind == ExecutionKind::Schedule {
             schedule::fire(set, due)?;
-            return Ok(Reply::Done);
-        }
-        match AnyOwner::load(set, &due.run)?.filter(Owner::is_active) {
-            Some(AnyOwner::Workflow(execution)) => fire(execution, due)?,
-            Some(AnyOwner::Activity(execution)) => fire_activity(execution, &due.kind)?,
-            None => {}
+        } else {
+            match AnyOwner::load(set, &due.run)?.filter(Owner::is_active) {
+                Some(AnyOwner::Workflow(execution)) => fire(execution, key, due)?,
+                Some(AnyOwner::Activity(execution)) => fire_activity(execution, &due.kind)?,
+                None => {}
+            }
         }
         Ok(Reply::Done)
     }
@@ -94,9 +107,11 @@ impl Handler for FireDue<'_> {
             DueKind::Schedule | DueKind::ScheduledWorkflowClosed { .. } => {
                 Ok(schedule::action_queue(tables, &due.run)?)
             }
-            DueKind::Retention | DueKind::NamespaceDeletion { .. } | DueKind::SearchIndex => {
-                Ok(Vec::new())
-            }
+            DueKind::Retention
+            | DueKind::NamespaceDeletion { .. }
+            | DueKind::SearchIndex
+            | DueKind::Repair { .. }
+            | DueKind::RepairAll { .. } => Ok(Vec::new()),
         }
     }
 }
@@ -133,9 +148,9 @@ fn fire_activity(mut execution: ActivityExecution<'_, '_>, kind: &DueKind) -> Re
     Ok(())
 }
 
-fn fire(mut execution: Execution<'_, '_>, due: Due) -> Result<(), Fault> {
+fn fire(mut execution: Execution<'_, '_>, key: &Key, due: Due) -> Result<(), Fault> {
     match due.kind {
-        DueKind::UserTimer { .. } => workflow::fire_timers(execution),
+        DueKind::UserTimer { timer_id, .. } => workflow::fire_timers(execution, key, timer_id),
         DueKind::WorkflowTaskScheduleToStart { task } => {
             workflow::time_out_sticky_task(execution, task)
         }
@@ -158,6 +173,8 @@ fn fire(mut execution: Execution<'_, '_>, due: Due) -> Result<(), Fault> {
         | DueKind::Schedule
         | DueKind::ScheduledWorkflowClosed { .. }
         | DueKind::NamespaceDeletion { .. }
-        | DueKind::SearchIndex => Ok(()),
+        | DueKind::SearchIndex
+        | DueKind::Repair { .. }
+        | DueKind::RepairAll { .. } => Ok(()),
     }
 }

@@ -4,8 +4,11 @@
 //! [`Handler`], and add it to the list at the end of this file.
 
 use super::Mutation;
+use crate::causes;
 use crate::id::{QueueKey, RunRef};
-use crate::reply::{Fault, Reply, Stop};
+use crate::reply::{Fault, Refusal, Reply, Stop};
+use crate::rules::Rule;
+use crate::schema::RequestEdit;
 use crate::tables::{Tables, WriteSet};
 
 /// Where a mutation comes from. This decides what happens when a run's history exceeds its limit.
@@ -25,6 +28,12 @@ pub(crate) trait Handler {
 
     fn apply(&self, set: &mut WriteSet<'_>) -> Result<Reply, Stop>;
 
+    /// Checks limits that older engine versions lack. The leader calls this before the proposal,
+    /// which protects clusters of those versions, too.
+    fn check(&self, _: &dyn Tables) -> Result<(), Stop> {
+        Ok(())
+    }
+
     /// Returns the run to quarantine if `apply` panics. Returns `None` if the mutation does not
     /// name exactly one run. Then only the mutation is refused.
     fn run(&self, _: &dyn Tables) -> Result<Option<RunRef>, Fault> {
@@ -35,6 +44,21 @@ pub(crate) trait Handler {
     /// wait there travel with the mutation. A wrong guess costs a little time and breaks nothing.
     fn queues(&self, _: &dyn Tables) -> Result<Vec<QueueKey>, Fault> {
         Ok(Vec::new())
+    }
+}
+
+impl Mutation {
+    /// Prepares a caller's mutation for the log: cuts chains of failures, and checks limits.
+    ///
+    /// # Errors
+    /// A refusal that names the limit.
+    pub fn admit(&mut self, tables: &dyn Tables) -> Result<(), Refusal> {
+        causes::Cut.edit_all(self);
+        match self.check(tables) {
+            Err(Stop::Refused(refusal) | Stop::RefusedWithChanges(refusal)) => Err(refusal),
+            // `apply` meets the same fault, and reports it.
+            Ok(()) | Err(Stop::Faulted(_)) => Ok(()),
+        }
     }
 }
 
@@ -56,7 +80,16 @@ macro_rules! handlers {
                 }
             }
 
+            fn check(&self, tables: &dyn Tables) -> Result<(), Stop> {
+                match self {
+                    $(Self::$mutation $fields => super::$file::$mutation $fields.check(tables),)+
+                }
+            }
+
             pub(crate) fn apply(&self, set: &mut WriteSet<'_>) -> Result<Reply, Stop> {
+                if set.follows(Rule::WorkBudget) {
+                    self.check(set)?;
+                }
                 match self {
                     $(Self::$mutation $fields => super::$file::$mutation $fields.apply(set),)+
                 }
@@ -132,4 +165,5 @@ handlers! {
     update_task_queue_config::UpdateTaskQueueConfig(request)
     update_workflow_execution_options::UpdateWorkflowExecutionOptions(request)
     claim_queued_task::ClaimQueuedTask { reservation, task }
+    release_run::ReleaseRun(run)
 }

@@ -1,11 +1,11 @@
-//! Quarantines a run whose mutation panicked. After that the run can only be read and deleted.
+//! Quarantines a run that broke a mutation.
 
 use super::handler::{Handler, Source};
 use crate::id::RunRef;
+use crate::isolate::REASON_BYTES_MAX;
+use crate::quarantine;
 use crate::reply::{Refusal, Reply, Stop};
-use crate::tables::{Record, WriteSet, keys, wrong_record};
-
-const REASON_BYTES: usize = 1_000;
+use crate::tables::WriteSet;
 
 pub(super) struct QuarantineRun<'a> {
     pub(super) run: &'a RunRef,
@@ -17,36 +17,12 @@ impl Handler for QuarantineRun<'_> {
 
     fn apply(&self, set: &mut WriteSet<'_>) -> Result<Reply, Stop> {
         let Self { run, reason } = *self;
-        let mut end = reason.len().min(REASON_BYTES);
-        while !reason.is_char_boundary(end) {
-            end -= 1;
+        let kept = &reason[..reason.floor_char_boundary(REASON_BYTES_MAX)];
+        let kept = if kept.is_empty() { "unknown" } else { kept };
+        if !quarantine::set_reason(set, run, kept)? {
+            return Err(Refusal::NotFound("execution not found".to_owned()).into());
         }
-        let kept = if end == 0 { "unknown" } else { &reason[..end] };
-        let key = keys::run_key(run);
-        let record = match set.get(&key)?.as_deref() {
-            Some(Record::Run(run)) => {
-                let mut run = run.clone();
-                kept.clone_into(&mut run.quarantined);
-                Record::Run(run)
-            }
-            Some(Record::ActivityRun(run)) => {
-                let mut run = run.clone();
-                kept.clone_into(&mut run.quarantined);
-                Record::ActivityRun(run)
-            }
-            Some(Record::Schedule(schedule)) => {
-                let mut schedule = schedule.clone();
-                kept.clone_into(&mut schedule.quarantined);
-                Record::Schedule(schedule)
-            }
-            Some(Record::BatchJob(_)) => {
-                let text = "batch jobs are not quarantined".to_owned();
-                return Err(Refusal::FailedPrecondition(text).into());
-            }
-            Some(other) => return Err(wrong_record(other).into()),
-            None => return Err(Refusal::NotFound("execution not found".to_owned()).into()),
-        };
-        set.put(key, record);
+        quarantine::add_to_index(set, run);
         Ok(Reply::Done)
     }
 }

@@ -3,6 +3,7 @@
 
 use super::bootstrap::NEWEST_ENGINE_VERSION;
 use super::handler::{Handler, Source};
+use crate::repair;
 use crate::reply::{Fault, Reply, Stop};
 use crate::rules::Rule;
 use crate::tables::WriteSet;
@@ -19,9 +20,13 @@ impl Handler for RaiseEngineVersion<'_> {
             return Err(Fault::UnknownMutation(format!("engine version {version}")).into());
         }
         let had_index = set.follows(Rule::SearchIndex);
+        let was_repaired = set.follows(Rule::NoDroppedWork);
         set.meta.engine_version = set.meta.engine_version.max(version);
         if !had_index && set.follows(Rule::SearchIndex) {
             visibility::begin_index(set)?;
+        }
+        if !was_repaired && set.follows(Rule::NoDroppedWork) {
+            repair::begin_all(set)?;
         }
         Ok(Reply::Done)
     }

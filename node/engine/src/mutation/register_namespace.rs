@@ -1,9 +1,10 @@
 //! RegisterNamespace.
 
 use super::handler::{Handler, Source};
+use super::settings_size;
 use crate::namespace;
 use crate::reply::{Refusal, Reply, Stop};
-use crate::tables::WriteSet;
+use crate::tables::{Tables, WriteSet};
 use steadfast_proto::temporal::namespace::v1::NamespaceConfig;
 use steadfast_proto::temporal::workflowservice::v1::RegisterNamespaceRequest;
 
@@ -14,6 +15,10 @@ pub(super) struct RegisterNamespace<'a> {
 
 impl Handler for RegisterNamespace<'_> {
     const SOURCE: Source = Source::Shell;
+
+    fn check(&self, tables: &dyn Tables) -> Result<(), Stop> {
+        settings_size::check(tables, self, "the namespace")
+    }
 
     /// The proposer has drawn the id.
     fn apply(&self, set: &mut WriteSet<'_>) -> Result<Reply, Stop> {

@@ -19,6 +19,20 @@ pub(super) struct ResetWorkflowExecution<'a>(pub(super) &'a ResetWorkflowExecuti
 impl Handler for ResetWorkflowExecution<'_> {
     const SOURCE: Source = Source::Shell;
 
+    fn check(&self, tables: &dyn Tables) -> Result<(), Stop> {
+        let Self(request) = *self;
+        let named = request.workflow_execution.clone().unwrap_or_default();
+        match target::find_run(
+            tables,
+            &request.namespace,
+            &named.workflow_id,
+            &named.run_id,
+        )? {
+            Some(base) => reapply_filter(request).check_later_runs(tables, base),
+            None => Ok(()),
+        }
+    }
+
     fn apply(&self, set: &mut WriteSet<'_>) -> Result<Reply, Stop> {
         let Self(request) = *self;
         let namespace = namespace_of(set, &request.namespace)?;
@@ -56,14 +70,12 @@ impl Handler for ResetWorkflowExecution<'_> {
         let Some(base) = set.run(&base)? else {
             return Err(Fault::Decode("a run that was found is gone".to_owned()).into());
         };
-        #[expect(deprecated, reason = "clients still send it")]
-        let reapply_type = request.reset_reapply_type;
         let fork = Fork {
             base: &base,
             last_event_id: finish_event_id - 1,
             reason: &request.reason,
             request_id: &request.request_id,
-            reapply: ReapplyFilter::of(&request.reset_reapply_exclude_types, reapply_type),
+            reapply: reapply_filter(request),
         };
         let mut execution = Execution::fork(set, &fork)?;
         execution.schedule_workflow_task()?;
@@ -79,6 +91,14 @@ impl Handler for ResetWorkflowExecution<'_> {
         let current = target::find_run(tables, &self.0.namespace, workflow_id, "")?;
         Ok(target::normal_queue(current))
     }
+}
+
+#[expect(deprecated, reason = "clients still send it")]
+fn reapply_filter(request: &ResetWorkflowExecutionRequest) -> ReapplyFilter {
+    ReapplyFilter::of(
+        &request.reset_reapply_exclude_types,
+        request.reset_reapply_type,
+    )
 }
 
 fn terminate_run(mut execution: Execution<'_, '_>, reason: &str) -> Result<(), Fault> {

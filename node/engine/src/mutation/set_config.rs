@@ -1,9 +1,11 @@
 //! Sets or removes one key of the dynamic configuration.
 
 use super::handler::{Handler, Source};
+use super::settings_size;
+use crate::budget::{self, BUDGET_KEY, MUTATION_STEPS};
 use crate::limits::{check_value, limits_of};
 use crate::reply::{Refusal, Reply, Stop};
-use crate::tables::{Config, Record, WriteSet, keys, wrong_record};
+use crate::tables::{Config, Record, Tables, WriteSet, keys, wrong_record};
 use std::collections::BTreeMap;
 
 /// Limits the keys that can be set, because each change reads all of them.
@@ -16,6 +18,19 @@ pub(super) struct SetConfig<'a> {
 
 impl Handler for SetConfig<'_> {
     const SOURCE: Source = Source::Shell;
+
+    fn check(&self, tables: &dyn Tables) -> Result<(), Stop> {
+        if let Some(json) = self.value
+            && self.key.eq_ignore_ascii_case(BUDGET_KEY)
+            && budget::parse(json).is_none()
+        {
+            let text = format!(
+                "{BUDGET_KEY}: expected a whole number from 1 to {MUTATION_STEPS}, got {json}"
+            );
+            return Err(Refusal::InvalidArgument(text).into());
+        }
+        settings_size::check(tables, self, "the dynamic configuration")
+    }
 
     /// `None` removes the key.
     fn apply(&self, set: &mut WriteSet<'_>) -> Result<Reply, Stop> {

@@ -43,7 +43,7 @@ pub(super) fn close_sticky_queue(
         name,
     };
     if set.follows(Rule::ClosedStickyQueues) {
-        delete_old_records(set, namespace)?;
+        delete_old_records(set, &queue)?;
         let closed = ClosedQueue { at: set.now };
         set.put(keys::closed_queue_key(&queue), Record::ClosedQueue(closed));
     }
@@ -51,10 +51,16 @@ pub(super) fn close_sticky_queue(
 }
 
 /// Deletes old records of closed queues, a few with each new record.
-fn delete_old_records(set: &mut WriteSet<'_>, namespace: NamespaceNumber) -> Result<(), Fault> {
+fn delete_old_records(set: &mut WriteSet<'_>, queue: &QueueKey) -> Result<(), Fault> {
     const RECORDS_MAX: usize = 50;
-    let prefix = keys::closed_queue_prefix(namespace);
-    for (key, record) in set.scan_prefix(&prefix, RECORDS_MAX, false)? {
+    let prefix = keys::closed_queue_prefix(queue.namespace);
+    let mut records = set.scan_prefix(&prefix, RECORDS_MAX, false)?;
+    if records.len() == RECORDS_MAX && set.follows(Rule::NoDroppedWork) {
+        // The first records may always be young. Names are random, so this reaches all others.
+        let (own, end) = (keys::closed_queue_key(queue), keys::prefix_end(&prefix));
+        records.extend(set.scan(&own, &end, RECORDS_MAX, false)?);
+    }
+    for (key, record) in records {
         let Record::ClosedQueue(closed) = record.as_ref() else {
             return Err(wrong_record(&record));
         };

@@ -2,10 +2,11 @@
 //! stay.
 
 use super::handler::{Handler, Source};
+use super::settings_size;
 use crate::execution::namespace_of;
 use crate::namespace;
 use crate::reply::{Refusal, Reply, Stop};
-use crate::tables::{Namespace, WriteSet};
+use crate::tables::{Namespace, Tables, WriteSet};
 use steadfast_proto::temporal::enums::v1::NamespaceState;
 use steadfast_proto::temporal::namespace::v1::{NamespaceConfig, UpdateNamespaceInfo};
 use steadfast_proto::temporal::workflowservice::v1::UpdateNamespaceRequest;
@@ -14,6 +15,10 @@ pub(super) struct UpdateNamespace<'a>(pub(super) &'a UpdateNamespaceRequest);
 
 impl Handler for UpdateNamespace<'_> {
     const SOURCE: Source = Source::Shell;
+
+    fn check(&self, tables: &dyn Tables) -> Result<(), Stop> {
+        settings_size::check(tables, self, "the namespace")
+    }
 
     /// Returns no namespace, because the shell reads it afterwards for its answer.
     fn apply(&self, set: &mut WriteSet<'_>) -> Result<Reply, Stop> {

@@ -90,7 +90,7 @@ fn delete_executions(set: &mut WriteSet<'_>, namespace: NamespaceNumber) -> Resu
                 return Err(wrong_record(&record));
             };
             deleted |= delete_execution(set, &row.run)?;
-            if set.written() >= RECORDS_MAX {
+            if set.written() >= RECORDS_MAX || deleted && set.must_pause() {
                 return Ok(true);
             }
         }
@@ -104,9 +104,8 @@ fn delete_execution(set: &mut WriteSet<'_>, run: &RunRef) -> Result<bool, Fault>
     match run.kind {
         ExecutionKind::Workflow => {
             let execution = Execution::load(set, run)?;
-            if let Some(mut execution) = execution.filter(Execution::is_open) {
-                execution.terminate(REASON, None, HISTORY_SERVICE, Vec::new())?;
-                execution.finish()?;
+            if let Some(execution) = execution.filter(Execution::is_open) {
+                execution.terminate_for_deletion(REASON)?;
             }
             let closed = set.run(run)?;
             if closed.is_some_and(|run| run.closes_children && run.quarantined.is_empty()) {
@@ -160,7 +159,7 @@ fn delete_queues(set: &mut WriteSet<'_>, namespace: NamespaceNumber) -> Result<b
         keys::closed_queue_prefix(namespace),
         keys::queue_config_prefix(namespace),
     ] {
-        for (key, _) in set.scan_prefix(&prefix, ENTRIES_MAX, false)? {
+        for (key, _) in set.scan_prefix(&prefix, set.slice(ENTRIES_MAX), false)? {
             set.delete(key);
             deleted = true;
         }

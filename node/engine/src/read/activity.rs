@@ -3,6 +3,7 @@
 use super::target::{self, StoredActivity};
 use crate::activity_execution::ONLY_ACTIVITY;
 use crate::id::{ExecutionKind, NamespaceNumber, RunRef, run_number};
+use crate::quarantine;
 use crate::reply::{Fault, Refusal};
 use crate::tables::keys::run_key;
 use crate::tables::{Activity, ActivityRun, ActivityState, Record, Tables};
@@ -224,11 +225,11 @@ fn execution_duration(run: &ActivityRun) -> Option<Span> {
 
 fn search_attributes(run: &ActivityRun) -> SearchAttributes {
     let attributes = run.search_attributes.iter();
-    SearchAttributes {
-        indexed_fields: attributes
-            .map(|(name, payload)| (name.clone(), payload.0.clone()))
-            .collect(),
-    }
+    let mut indexed_fields = attributes
+        .map(|(name, payload)| (name.clone(), payload.0.clone()))
+        .collect();
+    quarantine::describe(&run.quarantined, &mut indexed_fields);
+    SearchAttributes { indexed_fields }
 }
 
 /// A status as queries and messages name it.

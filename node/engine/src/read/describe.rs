@@ -2,6 +2,7 @@
 
 use super::target::StoredActivity;
 use crate::id::NamespaceNumber;
+use crate::quarantine;
 use crate::reply::Fault;
 use crate::tables::keys::{
     activity_prefix, child_prefix, prefix_end, request_of_key, request_prefix,
@@ -31,12 +32,8 @@ pub const YEAR_ONE: prost_types::Timestamp = prost_types::Timestamp {
     seconds: -62_135_596_800,
     nanos: 0,
 };
-/// Limits the pending activities in a description: twice the default limit of pending ones.
-const ACTIVITIES_MAX: usize = 4_000;
-/// Limits the pending children in a description: twice the default limit of pending ones.
-const CHILDREN_MAX: usize = 4_000;
-/// Limits the search for attached request ids: the default limit of signals to a run.
-const REQUESTS_MAX: usize = 10_000;
+/// A description shows all records of a kind. The configured limits of a run bound their number.
+const ALL: usize = usize::MAX;
 
 /// Returns the answer to DescribeWorkflowExecution.
 #[expect(deprecated, reason = "clients read the version stamp")]
@@ -50,7 +47,7 @@ pub fn workflow_execution(
         Vec::new()
     } else {
         tables
-            .scan(&prefix, &prefix_end(&prefix), ACTIVITIES_MAX, false)?
+            .scan(&prefix, &prefix_end(&prefix), ALL, false)?
             .into_iter()
             .map(|(_, record)| {
                 StoredActivity::new(record).map(|activity| pending_activity(&activity))
@@ -91,7 +88,7 @@ fn pending_children(
         return Ok(Vec::new());
     }
     let prefix = child_prefix(&run.run);
-    let found = tables.scan(&prefix, &prefix_end(&prefix), CHILDREN_MAX, false)?;
+    let found = tables.scan(&prefix, &prefix_end(&prefix), ALL, false)?;
     let info = |child: &Child| workflow::PendingChildExecutionInfo {
         workflow_id: child.workflow_id.clone(),
         run_id: child.run_id.clone(),
@@ -121,11 +118,12 @@ pub fn execution_info(run: &Run) -> workflow::WorkflowExecutionInfo {
         .iter()
         .map(|(name, value)| (name.clone(), value.0.clone()))
         .collect();
-    let indexed_fields: BTreeMap<_, _> = run
+    let mut indexed_fields: BTreeMap<_, _> = run
         .search_attributes
         .iter()
         .map(|(name, value)| (name.clone(), value.0.clone()))
         .collect();
+    quarantine::describe(&run.quarantined, &mut indexed_fields);
     workflow::WorkflowExecutionInfo {
         execution: Some(execution),
         r#type: Some(common::WorkflowType {
@@ -235,7 +233,7 @@ fn request_id_infos(
         return Ok(infos);
     }
     let prefix = request_prefix(&run.run);
-    for (key, record) in tables.scan(&prefix, &prefix_end(&prefix), REQUESTS_MAX, false)? {
+    for (key, record) in tables.scan(&prefix, &prefix_end(&prefix), ALL, false)? {
         let Record::Request(request) = record.as_ref() else {
             return Err(crate::tables::wrong_record(&record));
         };

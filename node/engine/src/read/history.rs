@@ -1,5 +1,6 @@
 //! Reads history in pages. The events keep their stored encoding.
 
+use crate::causes;
 use crate::execution::workflow_task::events::{encoded_tail, unwritten};
 use crate::id::RunRef;
 use crate::read::namespace::limits;
@@ -7,7 +8,6 @@ use crate::reply::Fault;
 use crate::tables::keys::history_key;
 use crate::tables::{HistoryBatch, Record, Run, Tables, WorkflowTaskKind};
 use bytes::{Bytes, BytesMut};
-use prost::Message;
 use std::sync::Arc;
 use steadfast_proto::temporal::history::v1 as history;
 use steadfast_proto::temporal::history::v1::history_event::Attributes;
@@ -131,10 +131,16 @@ pub fn tail(tables: &dyn Tables, run: &Run) -> Result<Bytes, Fault> {
 
 /// Decodes the events of a page.
 pub(crate) fn decode_events(events: Bytes) -> Result<Vec<history::HistoryEvent>, Fault> {
-    let decoded = history::History::decode(events);
+    let decoded = causes::decode::<history::History>(events);
     decoded
         .map(|history| history.events)
         .map_err(|error| Fault::Decode(error.to_string()))
+}
+
+/// Returns stored events as clients can decode them. Older releases stored deeper failures.
+#[must_use]
+pub fn for_clients(events: Bytes) -> Bytes {
+    causes::cut::<history::History>(events)
 }
 
 /// Joins two encoded `History` messages.
@@ -197,9 +203,7 @@ pub fn begins_transaction(tables: &dyn Tables, run: &Run, event_id: i64) -> Resu
         return Ok(false);
     }
     let last = slice_events(&part.events, offset, 1)?;
-    let last = history::History::decode(last).map_err(|error| Fault::Decode(error.to_string()))?;
-    let attributes = last
-        .events
+    let attributes = decode_events(last)?
         .into_iter()
         .next()
         .and_then(|event| event.attributes);

@@ -279,7 +279,7 @@ fn memo(schedule: &Schedule) -> Memo {
 }
 
 fn search_attributes(schedule: &Schedule) -> SearchAttributes {
-    SearchAttributes {
-        indexed_fields: plain(&schedule.search_attributes),
-    }
+    let mut indexed_fields = plain(&schedule.search_attributes);
+    crate::quarantine::describe(&schedule.quarantined, &mut indexed_fields);
+    SearchAttributes { indexed_fields }
 }

@@ -4,8 +4,6 @@ use crate::event::Attributes;
 use crate::execution::closed_update_failure;
 use crate::reply::Fault;
 use crate::tables::{Record, Run, Tables, UpdateState, keys, wrong_record};
-use prost::Message;
-use steadfast_proto::temporal::history::v1::History;
 use steadfast_proto::temporal::update::v1::Outcome;
 use steadfast_proto::temporal::update::v1::outcome::Value;
 
@@ -57,8 +55,7 @@ pub fn find(tables: &dyn Tables, run: &Run, update_id: &str) -> Result<Option<Fo
 
 fn outcome(tables: &dyn Tables, run: &Run, event_id: i64) -> Result<Outcome, Fault> {
     let bytes = super::history::event(tables, run, event_id)?;
-    let history = History::decode(bytes).map_err(|error| Fault::Decode(error.to_string()))?;
-    let event = history.events.into_iter().next();
+    let event = super::history::decode_events(bytes)?.into_iter().next();
     match event.and_then(|event| event.attributes) {
         Some(Attributes::WorkflowExecutionUpdateCompletedEventAttributes(completed)) => {
             Ok(completed.outcome.unwrap_or_default())

@@ -6,9 +6,7 @@ use crate::id::RunRef;
 use crate::proto::Proto;
 use crate::read::history;
 use crate::reply::Fault;
-use prost::Message;
 use steadfast_proto::temporal::enums::v1::WorkflowExecutionStatus as Status;
-use steadfast_proto::temporal::history::v1::History;
 
 /// Limits the note after a failure, in bytes. The message of a failure can have megabytes, and each
 /// list of schedules shows the note.
@@ -69,8 +67,7 @@ impl OpenSchedule<'_, '_> {
         };
         let status = Status::try_from(run.status).unwrap_or(Status::Terminated);
         let history = history::event(&*self.set, &run, close.event_id)?;
-        let history = History::decode(history).map_err(|error| Fault::Decode(error.to_string()))?;
-        let event = history.events.into_iter().next();
+        let event = history::decode_events(history)?.into_iter().next();
         Ok((status, event.and_then(|event| event.attributes)))
     }
 }

@@ -25,6 +25,7 @@ pub struct ActivityRun {
     /// `None` while the activity is open.
     pub closed_at: Option<Timestamp>,
     /// Result or failure; `None` while the activity is open.
+    #[serde(deserialize_with = "crate::causes::deserialize")]
     pub outcome: Option<Proto<ActivityExecutionOutcome>>,
     pub start_delay: Span,
     /// Search attributes, each with its type in the payload's metadata.

@@ -63,6 +63,10 @@ pub enum DueKind {
     },
     /// Executions of older rules are missing in the search index. The item belongs to no run.
     SearchIndex,
+    /// The repair of an execution continues at this key of its records.
+    Repair { from: Key },
+    /// The repair of all executions continues at this key of the lists. The item belongs to no run.
+    RepairAll { from: Key },
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -117,6 +121,8 @@ pub fn due_key(at: Timestamp, run: &RunRef, kind: &DueKind) -> Key {
         DueKind::ScheduledWorkflowClosed { number, .. } => writer.byte(13).u64(*number),
         DueKind::NamespaceDeletion { .. } => writer.byte(14),
         DueKind::SearchIndex => writer.byte(15),
+        DueKind::Repair { .. } => writer.byte(16),
+        DueKind::RepairAll { .. } => writer.byte(17),
     }
     .done()
 }
@@ -125,6 +131,15 @@ pub fn due_key(at: Timestamp, run: &RunRef, kind: &DueKind) -> Key {
 #[must_use]
 pub fn due_prefix() -> Key {
     KeyWriter::new(INDEXES, 2).byte(index_family::DUE).done()
+}
+
+/// The first key after all items that are due at this time.
+#[must_use]
+pub fn due_end(at: Timestamp) -> Key {
+    KeyWriter::new(INDEXES, 10)
+        .byte(index_family::DUE)
+        .i64(at.0.saturating_add(1))
+        .done()
 }
 
 /// The time inside the key of a due item.

@@ -38,6 +38,8 @@ pub(crate) mod index_family {
     pub(crate) const QUEUE_CONFIG: u8 = 5;
     pub(crate) const POSTING: u8 = 6;
     pub(crate) const EXECUTION_COUNT: u8 = 7;
+    pub(crate) const QUARANTINE: u8 = 8;
+    pub(crate) const HELD: u8 = 9;
 }
 
 #[derive(Debug)]
@@ -125,6 +127,12 @@ pub fn run_number_of_key(key: &[u8], workflow_id: &str) -> Option<u64> {
     let start = 9 + workflow_id.len();
     let bytes: [u8; 8] = key.get(start..start + 8)?.try_into().ok()?;
     Some(u64::from_be_bytes(bytes))
+}
+
+/// The first key after this one.
+#[must_use]
+pub fn key_after(key: &[u8]) -> Key {
+    [key, &[0]].concat().into()
 }
 
 /// The first key after all keys with this prefix.

@@ -105,8 +105,7 @@ pub struct Run {
     pub last_completion_result: Option<Proto<common::Payloads>>,
     /// Failure of the previous run in a chain, for the next.
     pub continued_failure: Option<Proto<Failure>>,
-    /// Text of the panic if a mutation of this run panicked; otherwise empty. A quarantined run can
-    /// only be read and deleted.
+    /// Why the run is quarantined; empty if it is not. See [`crate::quarantine`].
     pub quarantined: String,
     pub updates: UpdateCounts,
     /// The run that the last reset of this run created; empty if there is none.

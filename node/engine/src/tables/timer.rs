@@ -26,3 +26,11 @@ pub fn timer_key(run: &RunRef, timer_id: &str) -> Key {
 pub fn timer_prefix(run: &RunRef) -> Key {
     run_writer(run, 1).byte(run_family::TIMER).done()
 }
+
+/// Reads the timer id from the key of a run's timer.
+#[must_use]
+pub fn timer_of_key(run: &RunRef, key: &[u8]) -> String {
+    // A length of two bytes precedes the id.
+    let id = key.get(timer_prefix(run).len() + 2..);
+    String::from_utf8_lossy(id.unwrap_or_default()).into_owned()
+}

@@ -1,11 +1,13 @@
 //! The write set of one mutation. Reads see its changes. The stored state does not change before
 //! the mutation ends.
 
+use super::capacity::{Capacity, Excess, RECORDS_FULL};
 use super::{Config, Due, DueKind, Key, Limits, Meta, Namespace, Record, Run, Tables, keys};
 use crate::budget::{Budget, MUTATION_STEPS};
 use crate::effect::Effect;
 use crate::id::{ExecutionKind, NamespaceNumber, Reservation, RunRef};
 use crate::reply::Fault;
+use crate::rules::Rule;
 use crate::schema::Schema;
 use crate::time::Timestamp;
 use crate::transition::Transition;
@@ -14,22 +16,6 @@ use std::sync::Arc;
 
 /// Records to write (`Some`) and to delete (`None`), by key.
 pub type Changes = BTreeMap<Key, Option<Arc<Record>>>;
-
-/// Limits the records that the commands of a workflow task, or a reset, can write. A task may
-/// schedule the 2,000 activities that a run can have pending. Each has a record, an id, a queue
-/// entry and up to four due items.
-const COMMAND_RECORDS_MAX: usize = 20_000;
-/// Limits the records that the flush of a full buffer can write. For each event, the buffered
-/// record is deleted, and the record of its request id gets the event's id.
-const BUFFER_RECORDS_MAX: usize = 2 * (crate::limits::BUFFERED_EVENTS_MAX as usize + 1);
-/// Limits the records that one mutation can write. More records are a bug, which causes a panic
-/// before the stored state changes.
-const RECORDS_MAX: usize = COMMAND_RECORDS_MAX + BUFFER_RECORDS_MAX;
-/// Limits the bytes of a key. On a longer one the storage panics, on each node and after each
-/// restart.
-const KEY_BYTES_MAX: usize = 8 * 1024;
-/// No more commands are applied once a mutation has written this many records.
-const RECORDS_FULL: usize = COMMAND_RECORDS_MAX - 2_000;
 
 /// What a mutation does with a run whose history exceeds a limit.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -64,6 +50,9 @@ pub struct WriteSet<'tables> {
     pub now: Timestamp,
     /// Counters; written back by [`WriteSet::finish`].
     pub meta: Meta,
+    capacity: Capacity,
+    /// The executions that are loaded for a change and not written back, the latest last.
+    changing: Vec<RunRef>,
     meta_before: Meta,
     reservations_before: Vec<Reservation>,
     limits: Arc<Record>,
@@ -122,6 +111,8 @@ impl<'tables> WriteSet<'tables> {
             budget: Budget::new(MUTATION_STEPS),
             now,
             meta,
+            capacity: Capacity::STORAGE,
+            changing: Vec::new(),
             meta_before,
             reservations_before,
             limits,
@@ -130,6 +121,56 @@ impl<'tables> WriteSet<'tables> {
         };
         set.meta.applied_at = now;
         Ok(set)
+    }
+
+    /// Sets the budget and the capacity of a mutation from the log.
+    pub(crate) fn limit_work(&mut self) {
+        self.capacity = Capacity::OLDER_RULES;
+        if let (true, Record::Config(config)) = (self.follows(Rule::WorkBudget), &*self.limits) {
+            self.budget = Budget::of(config);
+            self.capacity = Capacity::of(&config.limits);
+        }
+    }
+
+    /// Returns whether work that can continue later must stop now.
+    pub(crate) fn must_pause(&self) -> bool {
+        self.budget.is_spent() && self.follows(Rule::WorkBudget)
+    }
+
+    /// Returns the size of a slice of work: `most`, or less with a smaller budget.
+    pub(crate) fn slice(&self, most: usize) -> usize {
+        self.budget.slice(most)
+    }
+
+    /// Returns the limit that the mutation has exceeded. From then on, writes are dropped and reads
+    /// fail, so that the mutation ends soon.
+    pub(crate) fn excess(&self) -> Option<Excess> {
+        self.capacity.excess(self.budget.used())
+    }
+
+    fn check_capacity(&self) -> Result<(), Fault> {
+        self.excess()
+            .map_or(Ok(()), |excess| Err(Fault::Decode(excess.to_string())))
+    }
+
+    /// Notes that an execution is being changed. If the mutation breaks now, that execution is the
+    /// cause.
+    pub(crate) fn begin_change(&mut self, run: &RunRef) {
+        self.changing.push(run.clone());
+    }
+
+    pub(crate) fn end_change(&mut self, run: &RunRef) {
+        if self.excess().is_none() {
+            self.changing.retain(|changed| changed != run);
+        }
+    }
+
+    pub(crate) fn changing(&self) -> &[RunRef] {
+        &self.changing
+    }
+
+    pub(crate) fn changes(&self) -> &Changes {
+        &self.changes
     }
 
     /// The limits in force.
@@ -160,6 +201,7 @@ impl<'tables> WriteSet<'tables> {
 
     /// Returns the record under a key, with the changes of this mutation.
     pub fn get(&self, key: &[u8]) -> Result<Option<Arc<Record>>, Fault> {
+        self.check_capacity()?;
         match self.changes.get(key) {
             Some(change) => Ok(change.clone()),
             None => self.tables.get(key),
@@ -182,11 +224,17 @@ impl<'tables> WriteSet<'tables> {
         self.effects.push(Effect::DueAt(at));
     }
 
-    /// A panic here refuses only this mutation.
     fn change(&mut self, key: Key, change: Option<Arc<Record>>) {
-        assert!(key.len() <= KEY_BYTES_MAX, "a key fits into the storage");
+        if self.excess().is_some() {
+            return;
+        }
+        let (key_bytes, bytes) = (
+            key.len(),
+            change.as_deref().map_or(0, Record::encoded_bytes),
+        );
         self.changes.insert(key, change);
-        assert!(self.changes.len() <= RECORDS_MAX, "a mutation is bounded");
+        self.budget.spend_record(bytes);
+        self.capacity.count(key_bytes, bytes, self.changes.len());
     }
 
     /// Notes that the mutation used a row of a transition table. Panics if the row does not name
@@ -226,6 +274,7 @@ impl<'tables> WriteSet<'tables> {
         limit: usize,
         reverse: bool,
     ) -> Result<Vec<(Key, Arc<Record>)>, Fault> {
+        self.check_capacity()?;
         if from >= to {
             return Ok(Vec::new());
         }
@@ -249,11 +298,15 @@ impl<'tables> WriteSet<'tables> {
             };
         }
         let entries = merged.into_iter();
-        Ok(if reverse {
+        let found: Vec<_> = if reverse {
             entries.rev().take(limit).collect()
         } else {
             entries.take(limit).collect()
-        })
+        };
+        for (_, record) in &found {
+            self.budget.spend_scanned(record);
+        }
+        Ok(found)
     }
 
     /// Takes back everything that this mutation did, except for the cluster time.
@@ -270,9 +323,10 @@ impl<'tables> WriteSet<'tables> {
     /// Ends the mutation. Returns its changes and effects.
     #[must_use]
     pub fn finish(mut self) -> (Changes, Vec<Effect>) {
+        assert_eq!(self.excess(), None, "the storage can hold the changes");
         if self.meta != self.meta_before {
-            let meta = self.meta.clone();
-            self.put(keys::meta_key(), Record::Meta(meta));
+            let meta = Arc::new(Record::Meta(self.meta));
+            self.changes.insert(keys::meta_key(), Some(meta));
         }
         (self.changes, self.effects)
     }

@@ -3,11 +3,14 @@
 use crate::commands::{queue, seconds};
 use crate::walk::Walk;
 use crate::walk_updates;
+use steadfast_engine::id::RunRef;
 use steadfast_engine::id::{NamespaceNumber, QueueKey, TaskKind};
 use steadfast_engine::mutation::{ActivityTarget, ExecutionTarget, Mutation, TaskToken};
 use steadfast_engine::proto::Proto;
+use steadfast_engine::quarantine;
 use steadfast_engine::read::queue::{UnreadNumbers, read_tasks};
 use steadfast_engine::resume;
+use steadfast_engine::rules::Rule;
 use steadfast_engine::time::Span;
 use steadfast_proto::temporal::common::v1::{
     Callback, Priority, RetryPolicy, SearchAttributes, WorkflowExecution, WorkflowType,
@@ -311,12 +314,48 @@ impl Walk {
         }
     }
 
+    /// Quarantines a run, releases one, or changes the budget. Older rules drop the messages of a
+    /// quarantined run, so the walk does not release those.
+    fn quarantine_or_budget(&mut self, run: RunRef) -> Option<Mutation> {
+        const RELEASABLE: &str = "until its release";
+        let reason = |run| {
+            quarantine::reason(&self.memory, run)
+                .unwrap()
+                .unwrap_or_default()
+        };
+        let listed = quarantine::list(&self.memory, 0, 100).unwrap();
+        if let Some(run) = listed.iter().find(|run| reason(run) == RELEASABLE) {
+            return Some(Mutation::ReleaseRun(run.clone()));
+        }
+        if !reason(&run).is_empty() {
+            return None;
+        }
+        Some(match self.draw(4) {
+            0 => Mutation::SetConfig {
+                key: steadfast_engine::budget::BUDGET_KEY.into(),
+                value: self.chance(50).then(|| "1".into()),
+            },
+            _ => Mutation::QuarantineRun {
+                run,
+                reason: RELEASABLE.into(),
+            },
+        })
+    }
+
     fn rare_mutation(&mut self) -> Mutation {
         let run = self
             .runs
             .first()
             .filter(|run| self.has_record(run))
             .cloned();
+        let meta = steadfast_engine::read::namespace::meta(&self.memory).unwrap();
+        if let Some(run) = run.clone()
+            && meta.follows(Rule::QuarantineRelease)
+            && self.chance(30)
+            && let Some(mutation) = self.quarantine_or_budget(run)
+        {
+            return mutation;
+        }
         match (self.draw(70), run) {
             (0, Some(run)) => Mutation::QuarantineRun {
                 run,

@@ -20,7 +20,7 @@ use steadfast_proto::temporal::workflowservice::v1 as wire;
 /// More children than one mutation notifies when their parent closes.
 const CHILDREN: usize = 205;
 
-fn start_child(workflow_id: String) -> Command {
+pub(crate) fn start_child(workflow_id: String) -> Command {
     command(
         CommandType::StartChildWorkflowExecution,
         Attributes::StartChildWorkflowExecutionCommandAttributes(
@@ -48,7 +48,7 @@ fn body(world: &World, message: MessageRef) -> MessageBody {
 }
 
 /// Delivers all messages. Returns how many of them notified a slice of children.
-fn deliver(world: &mut World) -> usize {
+pub(crate) fn deliver(world: &mut World) -> usize {
     let mut slices = 0;
     while let Some(message) = resume::outbox(&world.memory, None, 1).unwrap().pop() {
         if matches!(body(world, message), MessageBody::CloseChildren { .. }) {
@@ -93,7 +93,7 @@ fn a_close_with_many_children_is_cut_in_slices() {
 }
 
 #[test]
-fn messages_of_a_run_that_is_set_aside_are_dropped() {
+fn messages_of_a_run_that_is_set_aside_are_not_delivered() {
     let mut world = World::new();
     world.start();
     let task = world.task("q");

@@ -59,9 +59,12 @@ impl World {
     /// As [`World::new`], but for long histories: each mutation is applied once, and its cost is
     /// measured. Only [`World::check`] checks the state.
     pub(crate) fn without_checks() -> Self {
-        let mut world = Self::new();
-        world.checks = false;
-        world
+        Self::new().unchecked()
+    }
+
+    pub(crate) fn unchecked(mut self) -> Self {
+        self.checks = false;
+        self
     }
 
     /// Checks the whole state.

@@ -13,8 +13,8 @@ pub(crate) type RawChange = (Key, Option<Bytes>);
 /// Limits the bytes of a key. A key and a part of its value must fit into an index record.
 pub const MAX_KEY_BYTES: usize = 8 * 1024;
 
-/// Limits the bytes of an encoded value. A mutation writes at most 8 MiB in total.
-pub const MAX_VALUE_BYTES: usize = 16 * 1024 * 1024;
+/// Limits the bytes of an encoded value. The engine refuses a mutation that would write a larger one.
+pub const MAX_VALUE_BYTES: usize = 64 * 1024 * 1024;
 
 /// A record of the state. Equal records must always have the same encoding, because the digest of
 /// the state depends on the bytes.

@@ -6,14 +6,19 @@ use super::reset_too_large;
 use crate::event::{Attributes, NewEvent};
 use crate::mutation::update_workflow_execution_options::replay as replay_options;
 use crate::read::history::decode_events;
-use crate::read::{self, history};
-use crate::reply::{Fault, Stop};
-use crate::tables::Run;
+use crate::read::{self, StoredRun, history};
+use crate::reply::{Fault, Refusal, Stop};
+use crate::tables::{Run, Tables};
 use std::collections::BTreeSet;
 use steadfast_proto::temporal::enums::v1::{
-    EventType, ResetReapplyExcludeType as Exclude, ResetReapplyType,
+    EventType, ResetReapplyExcludeType as Exclude, ResetReapplyType, WorkflowExecutionStatus,
 };
 use steadfast_proto::temporal::history::v1::HistoryEvent;
+
+/// Limit the later runs of a chain, because a reset reads them in one mutation.
+const LATER_RUNS_MAX: i64 = 10_000;
+const LATER_EVENTS_MAX: i64 = 250_000;
+const LATER_BYTES_MAX: i64 = 128 * 1024 * 1024;
 
 /// The kinds of events that are not applied again.
 #[derive(Debug, Clone, Default)]
@@ -36,6 +41,39 @@ impl ReapplyFilter {
             Ok(ResetReapplyType::Unspecified | ResetReapplyType::AllEligible) | Err(_) => {}
         }
         Self { excluded }
+    }
+
+    /// Refuses a reset that would read too much of the runs that its base continued as.
+    pub(crate) fn check_later_runs(
+        &self,
+        tables: &dyn Tables,
+        mut run: StoredRun,
+    ) -> Result<(), Stop> {
+        let (mut runs, mut events, mut bytes) = (0, 0, 0);
+        while !self.excludes_all()
+            && run.status == i32::from(WorkflowExecutionStatus::ContinuedAsNew)
+            && let Some(close) = &run.close
+            && let Ok(next) = read::resolve(
+                tables,
+                run.run.namespace,
+                &run.run.id,
+                &close.new_execution_run_id,
+            )?
+        {
+            run = next;
+            runs += 1;
+            events += run.next_event_id - 1;
+            bytes += run.history_bytes;
+            if runs > LATER_RUNS_MAX || events > LATER_EVENTS_MAX || bytes > LATER_BYTES_MAX {
+                return Err(Refusal::FailedPrecondition(format!(
+                    "the later runs of this workflow exceed the limit of a reset ({LATER_RUNS_MAX} \
+                     runs, {LATER_EVENTS_MAX} events or {LATER_BYTES_MAX} bytes); reset a later \
+                     run, or exclude all events from being applied again"
+                ))
+                .into());
+            }
+        }
+        Ok(())
     }
 
     fn excludes(&self, kind: Exclude) -> bool {

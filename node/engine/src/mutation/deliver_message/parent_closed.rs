@@ -27,10 +27,11 @@ pub(super) fn close_children(
     };
     let from = keys::child_key(parent, after.saturating_add(1));
     let end = keys::prefix_end(&keys::child_prefix(parent));
-    let children = set.scan(&from, &end, SLICE_CHILDREN + 1, false)?;
-    let more = children.len() > SLICE_CHILDREN;
+    let most = set.slice(SLICE_CHILDREN);
+    let children = set.scan(&from, &end, most + 1, false)?;
+    let more = children.len() > most;
     let mut last = after;
-    for (_, record) in children.iter().take(SLICE_CHILDREN) {
+    for (_, record) in children.iter().take(most) {
         let Record::Child(pending) = record.as_ref() else {
             return Err(wrong_record(record));
         };

@@ -4,9 +4,11 @@ use crate::command::timer::table;
 use crate::event::{Attributes, NewEvent};
 use crate::execution::{Closing, Execution};
 use crate::reply::Fault;
-use crate::tables::{DueKind, Record, WorkflowTaskPhase, keys, wrong_record};
+use crate::rules::Rule;
+use crate::tables::{DueKind, Key, Record, WorkflowTaskPhase, keys, wrong_record};
 use crate::time::Timestamp;
 use crate::transition::TIMER_PENDING;
+use std::sync::Arc;
 use steadfast_proto::temporal::enums::v1::{RetryState, TimeoutType, WorkflowExecutionStatus};
 use steadfast_proto::temporal::failure::v1::failure::FailureInfo;
 use steadfast_proto::temporal::failure::v1::{Failure, TimeoutFailureInfo};
@@ -17,18 +19,48 @@ use steadfast_proto::temporal::history::v1::{
 /// Limits the timers that one mutation checks. The others have their own due items.
 const TIMERS_MAX: usize = 500;
 
-/// Fires all due timers of the run in one transaction, in the order of their times.
-pub(super) fn fire_timers(mut execution: Execution<'_, '_>) -> Result<(), Fault> {
-    let prefix = keys::timer_prefix(&execution.run.run);
+/// Returns the timers that may fire with a due item. If the run has too many to check them all,
+/// these are the item's own timer and those of the next items.
+fn find_timers(
+    execution: &Execution<'_, '_>,
+    item: &Key,
+    timer_id: String,
+) -> Result<Vec<(Key, Arc<Record>)>, Fault> {
+    let (set, run) = (&*execution.set, &execution.run.run);
+    let most = set.slice(TIMERS_MAX);
+    if execution.run.pending_timers <= most as u64 || !set.follows(Rule::NoDroppedWork) {
+        return set.scan_prefix(&keys::timer_prefix(run), most, false);
+    }
+    let mut ids = vec![timer_id];
+    for (_, record) in set.scan(item, &keys::due_end(set.now), most - 1, false)? {
+        if let Record::Due(due) = &*record
+            && let DueKind::UserTimer { timer_id, .. } = &due.kind
+            && due.run == *run
+        {
+            ids.push(timer_id.clone());
+        }
+    }
+    let mut timers = Vec::new();
+    for id in ids {
+        let key = keys::timer_key(run, &id);
+        timers.extend(set.get(&key)?.map(|timer| (key, timer)));
+    }
+    Ok(timers)
+}
+
+/// Fires due timers of the run in one transaction, in the order of their times.
+pub(super) fn fire_timers(
+    mut execution: Execution<'_, '_>,
+    item: &Key,
+    timer_id: String,
+) -> Result<(), Fault> {
     let mut due = Vec::new();
-    for (key, record) in execution.set.scan_prefix(&prefix, TIMERS_MAX, false)? {
+    for (key, record) in find_timers(&execution, item, timer_id)? {
         let Record::UserTimer(timer) = record.as_ref() else {
             return Err(wrong_record(&record));
         };
         if timer.fire_at <= execution.set.now {
-            // In the key, a length of two bytes precedes the id.
-            let id = key.get(prefix.len() + 2..).unwrap_or_default();
-            let timer_id = String::from_utf8_lossy(id).into_owned();
+            let timer_id = keys::timer_of_key(&execution.run.run, &key);
             due.push((timer.fire_at, timer.started_event_id, timer_id, key));
         }
     }

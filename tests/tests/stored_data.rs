@@ -268,6 +268,23 @@ async fn a_backup_becomes_a_cluster_of_three_whose_workflows_end() {
     }
 }
 
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_killed_node_s_data_becomes_a_new_cluster_whose_workflows_end() {
+    for (folder, expected) in releases() {
+        let data = tempfile::tempdir().unwrap();
+        unpack(&folder.join("node.tar.gz"), data.path());
+        let mut cluster = Cluster::new(1, &[]).unwrap();
+        let restored = cluster.restore_from_data_dir(data.path(), &[], cluster.folder());
+        restored.await.unwrap().succeeded().unwrap();
+        cluster.restart(1).unwrap();
+        cluster.wait_ready(1).await.unwrap();
+        let address = &cluster.addresses(1).grpc;
+        check_runs(address, &expected.node).await;
+        finish(address, &expected.node, None).await;
+        check_objects(address, &expected).await;
+    }
+}
+
 /// `cargo xtask release` keeps these files: it sets `RECORD_INTO`.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn this_program_s_recording_opens_whole() {

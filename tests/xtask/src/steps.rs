@@ -45,6 +45,7 @@ pub(crate) fn test(quick: bool, long: bool) -> Result<(), String> {
         steps.push(step("an example", &format!("{example} travel_saga")));
         steps.extend(share_steps(long, commit_number()));
         steps.extend(jepsen_steps());
+        steps.push(lost_majority_step());
         steps.extend(torture_steps());
         // The build of all tests has built these programs, with the same features.
         steps.push(step("golden suites", "cargo xtask golden --no-build"));
@@ -120,7 +121,7 @@ fn jepsen_steps() -> Vec<Step> {
     const RUNS: [(&str, &str); 4] = [
         (
             "processes",
-            "kill-leader,pause-leader,kill-all,transfer-storm,rolling-upgrade,lost-majority",
+            "kill-leader,pause-leader,kill-all,transfer-storm,rolling-upgrade",
         ),
         (
             "network",
@@ -151,6 +152,16 @@ fn jepsen_steps() -> Vec<Step> {
         .enumerate()
         .map(in_pairs)
         .collect()
+}
+
+/// Loses two disks of three. This is a short run of its own, because a restore leaves the checkers
+/// no logs and digests of the earlier faults.
+fn lost_majority_step() -> Step {
+    step(
+        "real faults: lost majority",
+        "cargo xtask jepsen --no-build --nemesis kill-leader,lost-majority \
+         --require lost-majority --time-limit 15 --seed 1",
+    )
 }
 
 /// Power cuts under the storage code, and a planted bug that they must find.

@@ -281,7 +281,7 @@ impl SnapshotStage for Stage {
     fn missing(&self) -> Vec<MissingFile> {
         let file = |entry: &steadfast_storage::state::FileEntry| MissingFile {
             name: entry.name.clone(),
-            offset: 0,
+            offset: self.0.received(&entry.name),
             length: entry.len,
         };
         self.0.missing().iter().map(file).collect()

@@ -43,6 +43,7 @@ pub(super) fn render(core: &Core, page: &mut Page) {
     page.counter("index_bytes_total", state.index_bytes);
     page.counter("deltas_written_total", state.deltas_written);
     page.counter("delta_bytes_total", state.delta_bytes);
+    page.gauge("merge_lacking_bytes", state.merge_lacking_bytes);
     page.counter("merges_total", state.merges);
     page.counter("merge_bytes_total", state.merge_bytes);
     if let Some(raft) = core.raft() {

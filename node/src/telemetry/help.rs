@@ -71,6 +71,10 @@ const HELP: &[(&str, &str)] = &[
         "merge_bytes_total",
         "Bytes written while merging state files",
     ),
+    (
+        "merge_lacking_bytes",
+        "Bytes that the disk lacks for a merge of state files that is due",
+    ),
     ("merges_total", "Merges of state files"),
     (
         "mutation_steps_max",

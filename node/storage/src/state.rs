@@ -19,6 +19,7 @@ mod keeper;
 mod manifest;
 mod memory_index;
 mod merge;
+mod merge_plan;
 mod open;
 mod options;
 mod overlay;
@@ -26,6 +27,7 @@ mod packed;
 mod record;
 mod record_file;
 mod renewal;
+mod room;
 mod shared;
 mod sled_index;
 mod staging;
@@ -42,16 +44,18 @@ pub use manifest::{FileEntry, Manifest};
 pub use memory_index::{MemoryIndex, MemoryIndexFactory};
 pub use options::StateOptions;
 pub use record::{DecodeError, Key, MAX_KEY_BYTES, MAX_VALUE_BYTES, Record};
+pub use room::FreeSpace;
 pub use shared::{Durable, StateCounters};
 pub use sled_index::SledIndexFactory;
 pub use staging::{Staged, Staging};
 pub use view::View;
 
 use crate::Position;
-use crate::disk::{Disk, Space};
+use crate::disk::Disk;
 use bytes::Bytes;
 use manifest::LocalManifest;
 use overlay::Layers;
+use room::{Reserve, Room};
 use shared::Shared;
 use std::io;
 use std::path::Path;
@@ -63,9 +67,6 @@ use tokio::time::Instant;
 /// A writer must wait while [`StateOptions::max_frozen`] overlays are frozen. [`StateStore::mark`]
 /// panics at this multiple of the limit, because the writer did not wait.
 const FROZEN_FACTOR: usize = 8;
-
-/// The disk counts as full when less than an eighth of the limit for [`FreeSpace::low`] is free.
-const EMPTY_DIVISOR: u64 = 8;
 
 /// A handle to the state of a node. The keeper stops when the last handle is dropped.
 #[derive(Debug)]
@@ -88,19 +89,6 @@ impl<R: Record> Clone for StateStore<R> {
             handle: self.handle.clone(),
         }
     }
-}
-
-/// Free space on the device that holds the state.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct FreeSpace {
-    /// Free and total bytes of the device.
-    pub space: Space,
-    /// Whether free space is below both [`StateOptions::min_free_bytes`] and 5 % of the device. The
-    /// node should then refuse work that needs more space.
-    pub low: bool,
-    /// Whether free space is below an eighth of that limit. The log and the next delta file soon
-    /// need the rest, so the node should stop while it can still do so cleanly.
-    pub empty: bool,
 }
 
 impl<R: Record> StateStore<R> {
@@ -234,6 +222,7 @@ impl<R: Record> StateStore<R> {
             dead_passed: layers.learned.dead_passed(),
             frozen: layers.frozen.len() as u64,
             deltas: deltas as u64,
+            merge_lacking_bytes: counts.merge_lacking_bytes.load(Ordering::Relaxed),
             index_puts: counts.index_puts.load(Ordering::Relaxed),
             index_deletes: counts.index_deletes.load(Ordering::Relaxed),
             index_batches: counts.index_batches.load(Ordering::Relaxed),
@@ -286,13 +275,34 @@ impl<R: Record> StateStore<R> {
         self.shared().files().pin()
     }
 
-    /// Begins to receive the state of another node.
+    /// Begins to receive the state of another node, or continues an earlier attempt.
     ///
     /// # Errors
-    /// [`StateError::Staged`] for an invalid manifest, and [`StateError::Io`].
+    /// [`StateError::Staged`] for an invalid manifest or one whose files have no room, and
+    /// [`StateError::Io`].
     pub fn stage(&self, manifest: Manifest) -> Result<Staging, StateError> {
         let shared = self.shared();
-        Staging::start(shared.disk.clone(), &shared.dir, manifest, &self.manifest())
+        let claim = shared.leftovers.lock().claim();
+        let staging = Staging::start(
+            shared.disk.clone(),
+            &shared.dir,
+            manifest,
+            &self.manifest(),
+            claim,
+        )?;
+        let rests = staging
+            .missing()
+            .iter()
+            .map(|file| file.len - staging.received(&file.name));
+        let needed = rests.fold(0, u64::saturating_add);
+        let room = Room::measure(shared).beyond(Reserve::ToRun);
+        if needed > room {
+            return Err(StateError::Staged(format!(
+                "its files need {needed} more bytes, and the disk has room for {room}; free some \
+                 space or enlarge the disk"
+            )));
+        }
+        Ok(staging)
     }
 
     /// Replaces the whole state: overlays, files and index. Blocks while a new index is built.
@@ -309,6 +319,7 @@ impl<R: Record> StateStore<R> {
             manifest,
             moved,
             present,
+            _claim,
         } = staged;
         // Holds the lock to the end, so that the keeper cannot add a file to the manifest
         // meanwhile.
@@ -375,12 +386,7 @@ impl<R: Record> StateStore<R> {
     /// When the disk cannot report its free space.
     pub fn space(&self) -> io::Result<FreeSpace> {
         let space = self.shared().disk.space(&self.shared().dir)?;
-        let least = self.shared().options.min_free_bytes.min(space.total / 20);
-        Ok(FreeSpace {
-            space,
-            low: space.free <= least,
-            empty: space.free <= least / EMPTY_DIVISOR,
-        })
+        Ok(Room::new(space, self.shared().options.min_free_bytes).free_space())
     }
 
     /// Stops the keeper. The log still has the frozen changes that are not durable.

@@ -24,5 +24,7 @@ mod install;
 mod model;
 #[path = "state/renewal.rs"]
 mod renewal;
+#[path = "state/room.rs"]
+mod room;
 #[path = "state/views.rs"]
 mod views;

@@ -49,6 +49,7 @@ impl BackupWriter {
             dir,
             manifest.clone(),
             &PinnedManifest::nothing(disk.clone()),
+            Arc::default(),
         )?;
         Ok(Self {
             disk,

@@ -3,22 +3,23 @@
 //! For each frozen overlay, in order, the keeper writes a delta file and adds it to the manifest,
 //! which makes the mark durable. Then it updates the index and drops the overlay. In between, the
 //! keeper merges several deltas into one, or all files into a new base when the deltas have grown.
-//! After a large deletion it replaces the index. Merges run at a limited rate.
+//! After a large deletion it replaces the index. Merges run at a limited rate, and only while the
+//! disk has room for them.
 
 use super::block::Block;
 use super::digest::MarkDigest;
 use super::fault::StateError;
 use super::feed::Feeder;
 use super::files::PinnedManifest;
-use super::manifest::Manifest;
 use super::merge::{FileMerge, MergedFile, finish_file};
+use super::merge_plan::MergePlanner;
 use super::open::index_dir;
-use super::options::StateOptions;
 use super::overlay::Frozen;
 use super::packed::{IndexProgress, Packed};
 use super::record::{Key, Record};
 use super::record_file::{FileHeader, FileKind, RecordReader, RecordWriter};
 use super::renewal::Renewal;
+use super::room::{Reserve, Room};
 use super::shared::{Durable, Shared};
 use std::ops::Bound;
 use std::sync::Arc;
@@ -33,6 +34,8 @@ const WRITE_RECORDS: usize = 512;
 const MERGE_STEP_BYTES: u64 = 256 * 1024;
 /// While overlays wait, every fourth step goes to the merge.
 const MERGE_STEP_INTERVAL: u64 = 4;
+/// An idle keeper looks this often whether a waiting merge has room.
+const ROOM_CHECK_INTERVAL: Duration = Duration::from_secs(5);
 const DELTA_TEMPORARY: &str = "delta.tmp";
 
 /// Does the background work of a [`StateStore`](super::StateStore). Each store needs exactly one
@@ -42,6 +45,7 @@ pub struct Keeper<R> {
     shared: Arc<Shared<R>>,
     job: Option<Job<R>>,
     merge: Option<FileMerge>,
+    planner: MergePlanner,
     renewal: Option<Renewal>,
     /// Size of the last index that replaced a larger one.
     renewed_bytes: u64,
@@ -86,6 +90,7 @@ impl<R: Record> Keeper<R> {
             shared,
             job: None,
             merge: None,
+            planner: MergePlanner::default(),
             renewal: None,
             renewed_bytes: 0,
             generation,
@@ -100,7 +105,7 @@ impl<R: Record> Keeper<R> {
     /// [`StateError`]. The node must then stop, because nothing more becomes durable.
     pub fn run(mut self) -> Result<(), StateError> {
         loop {
-            match self.step()? {
+            match self.timed_step()? {
                 KeeperStep::Worked => {}
                 KeeperStep::Rest(pause) => self.shared.wake.wait(Some(pause)),
                 KeeperStep::Idle => self.shared.wake.wait(None),
@@ -112,7 +117,7 @@ impl<R: Record> Keeper<R> {
     /// Does the same as [`Keeper::run`], on a task that yields between steps. For simulations.
     pub async fn run_on_task(mut self) -> Result<(), StateError> {
         loop {
-            match self.step()? {
+            match self.timed_step()? {
                 KeeperStep::Worked => tokio::task::yield_now().await,
                 KeeperStep::Rest(pause) => {
                     tokio::select! {
@@ -124,6 +129,15 @@ impl<R: Record> Keeper<R> {
                 KeeperStep::Stopped => return Ok(()),
             }
         }
+    }
+
+    /// Does a step, and rests instead of idling while a merge waits: free space wakes nobody.
+    fn timed_step(&mut self) -> Result<KeeperStep, StateError> {
+        let step = self.step()?;
+        if step == KeeperStep::Idle && self.planner.lacking_bytes > 0 {
+            return Ok(KeeperStep::Rest(ROOM_CHECK_INTERVAL));
+        }
+        Ok(step)
     }
 
     /// Does all remaining work without pauses. For tests and tools.
@@ -154,7 +168,8 @@ impl<R: Record> Keeper<R> {
             packed.index().flush()?;
             return Ok(KeeperStep::Stopped);
         }
-        self.forget_replaced_state();
+        self.forget_replaced_state()?;
+        self.keep_reserve()?;
         self.steps += 1;
         if self.job.is_none() {
             self.job = self.next_job()?;
@@ -168,21 +183,53 @@ impl<R: Record> Keeper<R> {
             job => {
                 let busy = job.is_some();
                 self.job = job;
-                let step = self.merge_step()?;
+                let step = match self.merge_step() {
+                    Err(error) if FileMerge::found_no_room(&error) => {
+                        self.give_up()?;
+                        KeeperStep::Worked
+                    }
+                    step => step?,
+                };
                 Ok(if busy { KeeperStep::Worked } else { step })
             }
         }
     }
 
     /// Drops unfinished work after an install, because it belongs to the replaced state.
-    fn forget_replaced_state(&mut self) {
+    fn forget_replaced_state(&mut self) -> Result<(), StateError> {
         let generation = self.shared.layers().generation;
         if self.generation != generation {
             self.generation = generation;
             self.job = None;
-            self.merge = None;
-            self.drop_renewal();
+            self.planner = MergePlanner::default();
+            self.drop_rewrites()?;
         }
+        Ok(())
+    }
+
+    /// Gives up a merge or a new index that has reached its reserve of free space.
+    fn keep_reserve(&mut self) -> Result<(), StateError> {
+        let reserve = self.merge.as_ref().map(|merge| merge.reserve);
+        if let Some(reserve) = reserve.or(self.renewal.as_ref().map(|_| Reserve::ToRun))
+            && Room::measure(&self.shared).beyond(reserve) == 0
+        {
+            self.give_up()?;
+        }
+        Ok(())
+    }
+
+    fn give_up(&mut self) -> Result<(), StateError> {
+        tracing::warn!("a rewrite of the state ran out of disk space; the node tries again later");
+        self.planner.give_up(self.shared.durable.borrow().mark);
+        self.drop_rewrites()?;
+        self.sweep()
+    }
+
+    /// Drops an unfinished merge and an unfinished index.
+    fn drop_rewrites(&mut self) -> Result<(), StateError> {
+        self.merge = None;
+        self.drop_renewal();
+        FileMerge::remove_file(&*self.shared.disk, &self.shared.dir)
     }
 
     fn next_job(&self) -> Result<Option<Job<R>>, StateError> {
@@ -267,6 +314,10 @@ impl<R: Record> Keeper<R> {
         });
         let undo = shared.layers().frozen_undo.pop_front();
         drop(files);
+        shared
+            .leftovers
+            .lock()
+            .count_mark(&*shared.disk, &shared.dir)?;
         let mut progress = probe.packed.progress()?;
         progress.estimate_live_bytes(shared.files().manifest());
         assert_eq!(progress.mark + 1, frozen.mark, "the index is fed in order");
@@ -303,13 +354,18 @@ impl<R: Record> Keeper<R> {
             let pinned = self.shared.files().pin();
             let packed = self.shared.layers().packed.clone();
             let live_bytes = packed.progress()?.live_bytes;
-            let Some(skipped) = due_merge(pinned.manifest(), live_bytes, &self.shared.options)
-            else {
+            let (options, room) = (&self.shared.options, Room::measure(&self.shared));
+            let plan = self
+                .planner
+                .next(pinned.manifest(), live_bytes, options, room);
+            let lacking = &self.shared.counts.merge_lacking_bytes;
+            lacking.store(self.planner.lacking_bytes, Ordering::Relaxed);
+            let Some(plan) = plan else {
                 return self.renewal_step(&packed, &pinned);
             };
             // A new index needs the files as they are. So it begins again after the merge.
             self.drop_renewal();
-            self.merge = FileMerge::start(pinned, skipped, &self.shared.dir)?;
+            self.merge = FileMerge::start(pinned, plan, &self.shared.dir)?;
         }
         let Some(mut merge) = self.merge.take() else {
             return Ok(KeeperStep::Idle);
@@ -326,7 +382,7 @@ impl<R: Record> Keeper<R> {
     }
 
     /// Replaces the merged files in the manifest by the new file.
-    fn publish_merged(&self, merge: FileMerge) -> Result<(), StateError> {
+    fn publish_merged(&mut self, merge: FileMerge) -> Result<(), StateError> {
         let shared = &self.shared;
         let mut files_held = shared.files();
         if shared.layers().generation != self.generation {
@@ -365,7 +421,10 @@ impl<R: Record> Keeper<R> {
         let deltas = &mut local.manifest.deltas;
         deltas.retain(|delta| !merged.contains(delta));
         match kind {
-            FileKind::Base => local.manifest.base = Some(entry),
+            FileKind::Base => {
+                local.manifest.base = Some(entry);
+                self.planner = MergePlanner::default();
+            }
             FileKind::Delta => {
                 let place = deltas.partition_point(|delta| delta.mark < mark);
                 deltas.insert(place, entry);
@@ -382,6 +441,7 @@ impl<R: Record> Keeper<R> {
     ) -> Result<KeeperStep, StateError> {
         let mut renewal = match self.renewal.take() {
             Some(renewal) => renewal,
+            None if self.planner.pauses(files.manifest().mark) => return Ok(KeeperStep::Idle),
             None if Renewal::is_due(packed, files, &self.shared, self.renewed_bytes)? => {
                 Renewal::start(&self.shared)?
             }
@@ -454,39 +514,6 @@ impl<R: Record> Keeper<R> {
         }
         Ok(())
     }
-}
-
-/// Returns which merge is due, as the number of oldest files to leave out. 0 means a merge of all
-/// files into a new base.
-fn due_merge(
-    manifest: &Manifest,
-    live_bytes: Option<u64>,
-    options: &StateOptions,
-) -> Option<usize> {
-    let deltas = &manifest.deltas;
-    let bytes: u64 = deltas.iter().map(|delta| delta.len).sum();
-    let base = manifest.base.as_ref().map_or(0, |base| base.len);
-    // After a large deletion, the base has mostly deleted records, although the deltas are small.
-    let is_mostly_dead = !deltas.is_empty()
-        && live_bytes.is_some_and(|live| base + bytes > 2 * live + options.merge_min_bytes);
-    if is_mostly_dead || bytes > (base / 2).max(options.merge_min_bytes) {
-        return Some(0);
-    }
-    if deltas.len() < options.merge_max_deltas.max(4) {
-        return None;
-    }
-    // Merges many small deltas into one, but leaves out much larger ones. So each byte is rewritten
-    // only a few times.
-    let mut count = 0;
-    let mut sum = 0;
-    for delta in deltas.iter().rev() {
-        if count > deltas.len() / 2 && delta.len > 2 * sum {
-            break;
-        }
-        sum += delta.len;
-        count += 1;
-    }
-    Some(usize::from(manifest.base.is_some()) + deltas.len() - count)
 }
 
 impl<R: Record> WriteDelta<R> {

@@ -4,9 +4,12 @@ use super::digest::record_hash;
 use super::fault::StateError;
 use super::files::PinnedManifest;
 use super::manifest::FileEntry;
+use super::merge_plan::MergePlan;
 use super::record::{Key, RawChange};
 use super::record_file::{FileHeader, FileKind, RecordReader, RecordWriter};
+use super::room::Reserve;
 use crate::disk::Disk;
+use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
 
 /// Reads the newest version of each record from several files, in key order.
@@ -71,6 +74,8 @@ pub(crate) struct FileMerge {
     pinned: PinnedManifest,
     kind: FileKind,
     skipped: usize,
+    /// The merge gives up when no more than this space is free.
+    pub(crate) reserve: Reserve,
     records: NewestRecords,
     writer: RecordWriter,
     digest: u128,
@@ -93,7 +98,7 @@ impl FileMerge {
     /// Begins to merge all files except the `skipped` oldest. Returns `None` before the first mark.
     pub(crate) fn start(
         pinned: PinnedManifest,
-        skipped: usize,
+        MergePlan { skipped, reserve }: MergePlan,
         dir: &Path,
     ) -> Result<Option<Self>, StateError> {
         let manifest = pinned.manifest();
@@ -116,10 +121,30 @@ impl FileMerge {
             pinned,
             kind,
             skipped,
+            reserve,
             records,
             writer,
             digest: 0,
         }))
+    }
+
+    /// Returns whether an error means that the file of a merge found no room.
+    pub(crate) fn found_no_room(error: &StateError) -> bool {
+        matches!(error, StateError::Io { path, source, .. } if path.ends_with(TEMPORARY)
+            && matches!(source.kind(), ErrorKind::StorageFull | ErrorKind::QuotaExceeded))
+    }
+
+    /// Removes the file of an unfinished merge.
+    pub(crate) fn remove_file(disk: &dyn Disk, dir: &Path) -> Result<(), StateError> {
+        let path = dir.join(TEMPORARY);
+        if disk
+            .exists(&path)
+            .map_err(StateError::io("look for", &path))?
+        {
+            disk.remove(&path)
+                .map_err(StateError::io("remove", &path))?;
+        }
+        Ok(())
     }
 
     /// Reads about `bytes` bytes. Returns the number of bytes read, and whether there are more.

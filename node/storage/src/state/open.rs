@@ -11,8 +11,9 @@ use super::overlay::Layers;
 use super::packed::{IndexProgress, Packed};
 use super::record::Record;
 use super::record_file::RecordReader;
+use super::room::Room;
 use super::shared::{Counts, Durable, Shared, Wake};
-use super::staging::remove_staged;
+use super::staging::{STAGED_SUFFIX, remove_staged};
 use crate::disk::Disk;
 use parking_lot::{Condvar, Mutex};
 use std::collections::VecDeque;
@@ -49,6 +50,10 @@ pub(crate) fn open<R: Record>(
         None => start_empty(&*disk, dir)?,
     };
     clean(&*disk, &*factory, dir, &local)?;
+    let is_low = |space| Room::new(space, options.min_free_bytes).free_space().low;
+    if disk.space(dir).is_ok_and(is_low) {
+        remove_staged(&*disk, dir, &[])?;
+    }
     let files = Files::open(disk.clone(), dir.to_path_buf(), local)?;
     let manifest = files.manifest();
     let counts = Counts::default();
@@ -89,6 +94,7 @@ pub(crate) fn open<R: Record>(
         frozen: watch::Sender::new(0),
         room: Condvar::new(),
         stopping: AtomicBool::new(false),
+        leftovers: Mutex::default(),
         wake: Wake::default(),
         counts,
     })
@@ -116,20 +122,19 @@ fn is_data(name: &str) -> bool {
     name.starts_with("base-") || name.starts_with("delta-")
 }
 
-/// Removes the remains of a crash: files that are not in the manifest, staged files and old
-/// indexes.
+/// Removes the remains of a crash: files that are not in the manifest, and old indexes. Staged
+/// files stay, so that their transfer continues.
 fn clean(
     disk: &dyn Disk,
     factory: &dyn IndexFactory,
     dir: &Path,
     local: &LocalManifest,
 ) -> Result<(), StateError> {
-    remove_staged(disk, dir)?;
     let index = format!("{INDEX_PREFIX}{}", local.index);
     for name in disk.list(dir).map_err(StateError::io("list", dir))? {
         let path = dir.join(&name);
         let named = local.manifest.files().any(|file| file.name == name);
-        if (is_data(&name) && !named) || name.ends_with(".tmp") {
+        if (is_data(&name) && !named && !name.ends_with(STAGED_SUFFIX)) || name.ends_with(".tmp") {
             disk.remove(&path)
                 .map_err(StateError::io("remove", &path))?;
         } else if name.starts_with(INDEX_PREFIX) && name != index {

@@ -10,6 +10,7 @@ use super::files::PinnedManifest;
 use super::open::index_dir;
 use super::packed::{IndexProgress, Packed};
 use super::record_file::RecordReader;
+use super::room::{Reserve, Room};
 use super::shared::Shared;
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -41,9 +42,7 @@ impl Renewal {
         if packed.index().bytes_on_disk()? <= limit.max(2 * newest) {
             return Ok(false);
         }
-        let space = shared.disk.space(&shared.dir);
-        let space = space.map_err(StateError::io("measure", &shared.dir))?;
-        Ok(space.free > limit)
+        Ok(Room::measure(shared).beyond(Reserve::ToRun) > limit)
     }
 
     pub(crate) fn start<R>(shared: &Shared<R>) -> Result<Self, StateError> {

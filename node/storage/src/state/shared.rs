@@ -7,6 +7,7 @@ use super::index::IndexFactory;
 use super::options::StateOptions;
 use super::overlay::Layers;
 use super::packed::Packed;
+use super::staging::Leftovers;
 use crate::Position;
 use crate::disk::Disk;
 use parking_lot::{Condvar, Mutex, MutexGuard};
@@ -28,7 +29,7 @@ pub struct Durable {
     pub mark: u64,
 }
 
-/// Counters of the state's memory and disk use. All but the first five count from opening.
+/// Counters of the state's memory and disk use. All but the first six count from opening.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct StateCounters {
     /// Records in the active overlay.
@@ -41,6 +42,8 @@ pub struct StateCounters {
     pub frozen: u64,
     /// Delta files in addition to the base file.
     pub deltas: u64,
+    /// Bytes that the disk lacks for a merge that is due, or 0.
+    pub merge_lacking_bytes: u64,
     /// Puts to the index, including its own metadata.
     pub index_puts: u64,
     /// Deletes from the index.
@@ -68,6 +71,7 @@ pub(crate) struct Counts {
     pub(crate) delta_bytes: AtomicU64,
     pub(crate) merges: AtomicU64,
     pub(crate) merge_bytes: AtomicU64,
+    pub(crate) merge_lacking_bytes: AtomicU64,
 }
 
 impl Counts {
@@ -101,6 +105,7 @@ pub(crate) struct Shared<R> {
     /// Signalled under the `layers` lock when an overlay was dropped or the keeper stops.
     pub(crate) room: Condvar,
     pub(crate) stopping: AtomicBool,
+    pub(crate) leftovers: Mutex<Leftovers>,
     pub(crate) wake: Wake,
     pub(crate) counts: Counts,
 }

@@ -1,4 +1,7 @@
 //! Receives the state files of another node.
+//!
+//! Received bytes outlive a broken transfer and a restart. The name of a file contains its checksum,
+//! so a later transfer of the same name continues the same file.
 
 use super::fault::StateError;
 use super::files::{HeldFile, PinnedManifest, check_file};
@@ -11,26 +14,66 @@ use std::sync::Arc;
 
 /// Suffix of the names of files that are being received.
 pub(crate) const STAGED_SUFFIX: &str = ".staged";
+/// A node that writes this many marks by itself has caught up without its staged files.
+const LEFTOVER_MARKS: u64 = 16;
+
+/// Removes the staged files of a transfer that nobody continues.
+#[derive(Debug, Default)]
+pub(crate) struct Leftovers {
+    claims: Arc<()>,
+    /// Marks that this node has written since the last transfer.
+    marks: u64,
+}
+
+impl Leftovers {
+    /// Keeps the staged files while the returned value exists, and for some marks longer.
+    pub(crate) fn claim(&mut self) -> Arc<()> {
+        self.marks = 0;
+        self.claims.clone()
+    }
+
+    pub(crate) fn count_mark(&mut self, disk: &dyn Disk, dir: &Path) -> Result<(), StateError> {
+        self.marks += u64::from(Arc::strong_count(&self.claims) == 1);
+        if self.marks == LEFTOVER_MARKS {
+            remove_staged(disk, dir, &[])?;
+        }
+        Ok(())
+    }
+}
 
 /// Returns the path of a received file until it is installed.
 pub(crate) fn staged_path(dir: &Path, name: &str) -> PathBuf {
     dir.join(format!("{name}{STAGED_SUFFIX}"))
 }
 
-/// Removes the files that an earlier staging has left.
-pub(crate) fn remove_staged(disk: &dyn Disk, dir: &Path) -> Result<(), StateError> {
+/// Removes all staged files except the beginnings of the `wanted` files. Returns their lengths.
+pub(crate) fn remove_staged(
+    disk: &dyn Disk,
+    dir: &Path,
+    wanted: &[FileEntry],
+) -> Result<BTreeMap<String, u64>, StateError> {
+    let mut kept = BTreeMap::new();
     for name in disk.list(dir).map_err(StateError::io("list", dir))? {
-        if name.ends_with(STAGED_SUFFIX) {
-            let path = dir.join(&name);
-            disk.remove(&path)
-                .map_err(StateError::io("remove", &path))?;
+        let Some(name) = name.strip_suffix(STAGED_SUFFIX) else {
+            continue;
+        };
+        let path = staged_path(dir, name);
+        if let Some(entry) = wanted.iter().find(|entry| entry.name == name) {
+            let len = disk.open(&path).and_then(|file| file.len());
+            let len = len.map_err(StateError::io("measure", &path))?;
+            if len <= entry.len {
+                kept.insert(name.to_owned(), len);
+                continue;
+            }
         }
+        disk.remove(&path)
+            .map_err(StateError::io("remove", &path))?;
     }
-    Ok(())
+    Ok(kept)
 }
 
 /// Receives the files of a manifest that this node lacks. A store can have only one staging at a
-/// time, because a new one deletes the files of an earlier one.
+/// time, because a new one deletes the staged files that it does not need.
 #[derive(Debug)]
 pub struct Staging {
     disk: Arc<dyn Disk>,
@@ -39,7 +82,11 @@ pub struct Staging {
     missing: Vec<FileEntry>,
     /// Local files that are also in the manifest. They stay on disk while this value exists.
     present: Vec<Arc<HeldFile>>,
-    open: BTreeMap<String, Arc<dyn DiskFile>>,
+    /// The lengths of the staged files.
+    received: BTreeMap<String, u64>,
+    /// Only the last written file is open, because a manifest may list many.
+    open: Option<(String, Arc<dyn DiskFile>)>,
+    claim: Arc<()>,
 }
 
 /// A complete and checked state of another node, ready for
@@ -49,6 +96,7 @@ pub struct Staged {
     pub(crate) manifest: Manifest,
     pub(crate) moved: Vec<FileEntry>,
     pub(crate) present: Vec<Arc<HeldFile>>,
+    pub(crate) _claim: Arc<()>,
 }
 
 impl Staging {
@@ -57,9 +105,9 @@ impl Staging {
         dir: &Path,
         manifest: Manifest,
         local: &PinnedManifest,
+        claim: Arc<()>,
     ) -> Result<Self, StateError> {
         manifest.check().map_err(StateError::Staged)?;
-        remove_staged(&*disk, dir)?;
         let mut missing = Vec::new();
         let mut present = Vec::new();
         for entry in manifest.files() {
@@ -68,13 +116,16 @@ impl Staging {
                 None => missing.push(entry.clone()),
             }
         }
+        let received = remove_staged(&*disk, dir, &missing)?;
         Ok(Self {
             disk,
             dir: dir.to_path_buf(),
             manifest,
             missing,
             present,
-            open: BTreeMap::new(),
+            received,
+            open: None,
+            claim,
         })
     }
 
@@ -82,6 +133,12 @@ impl Staging {
     #[must_use]
     pub fn missing(&self) -> &[FileEntry] {
         &self.missing
+    }
+
+    /// Returns the offset at which the transfer of a missing file continues.
+    #[must_use]
+    pub fn received(&self, name: &str) -> u64 {
+        self.received.get(name).copied().unwrap_or(0)
     }
 
     /// Writes bytes of a missing file, in any order and size.
@@ -104,19 +161,18 @@ impl Staging {
             )));
         }
         let path = staged_path(&self.dir, name);
-        let file = match self.open.get(name) {
-            Some(file) => file.clone(),
-            None => {
-                let file = self
-                    .disk
-                    .create(&path)
-                    .map_err(StateError::io("create", &path))?;
-                self.open.insert(name.to_owned(), file.clone());
-                file
-            }
+        let file = match &self.open {
+            Some((open, file)) if open == name => Ok(file.clone()),
+            Some(_) | None if self.received.contains_key(name) => self.disk.open(&path),
+            Some(_) | None => self.disk.create(&path),
         };
+        let file = file.map_err(StateError::io("open", &path))?;
+        self.open = Some((name.to_owned(), file.clone()));
+        let received = self.received.entry(name.to_owned()).or_default();
         file.write_at(offset, bytes)
-            .map_err(StateError::io("write", &path))
+            .map_err(StateError::io("write", &path))?;
+        *received = (*received).max(offset + bytes.len() as u64);
+        Ok(())
     }
 
     /// Writes all missing files. `read` must return bytes of a file from an offset on, and no bytes
@@ -129,7 +185,7 @@ impl Staging {
         mut read: impl FnMut(&str, u64) -> Result<Bytes, StateError>,
     ) -> Result<(), StateError> {
         for entry in self.missing.clone() {
-            let mut offset = 0;
+            let mut offset = self.received(&entry.name);
             while offset < entry.len {
                 let mut bytes = read(&entry.name, offset)?;
                 if bytes.is_empty() {
@@ -144,29 +200,31 @@ impl Staging {
         Ok(())
     }
 
-    /// Syncs and checks all received files.
+    /// Syncs and checks all received files. Removes the bad ones, so that they are sent again.
     ///
     /// # Errors
     /// [`StateError::Staged`] when a file is incomplete or does not match the manifest, and
     /// [`StateError::Io`].
     pub fn finish(self) -> Result<Staged, StateError> {
+        let mut result = Ok(());
         for entry in &self.missing {
-            let path = staged_path(&self.dir, &entry.name);
-            let Some(file) = self.open.get(&entry.name) else {
+            if !self.received.contains_key(&entry.name) {
                 return Err(StateError::Staged(format!(
                     "{} was not received",
                     entry.name
                 )));
-            };
-            file.sync_data().map_err(StateError::io("fsync", &path))?;
-            let kind = self.manifest.kind(&entry.name);
-            match check_file(&*self.disk, &path, entry, kind) {
-                Err(StateError::Damaged { what, .. }) => {
-                    return Err(StateError::Staged(format!("{}: {what}", entry.name)));
-                }
-                checked => checked?,
             }
+            let path = staged_path(&self.dir, &entry.name);
+            let checked = self.sync_and_check(entry, &path);
+            // After a failed sync too, because a second sync would succeed without writing.
+            if checked.is_err() {
+                self.disk
+                    .remove(&path)
+                    .map_err(StateError::io("remove", &path))?;
+            }
+            result = result.and(checked);
         }
+        result?;
         self.disk
             .sync_dir(&self.dir)
             .map_err(StateError::io("fsync", &self.dir))?;
@@ -174,6 +232,18 @@ impl Staging {
             manifest: self.manifest,
             moved: self.missing,
             present: self.present,
+            _claim: self.claim,
         })
+    }
+
+    fn sync_and_check(&self, entry: &FileEntry, path: &Path) -> Result<(), StateError> {
+        let synced = self.disk.open(path).and_then(|file| file.sync_data());
+        synced.map_err(StateError::io("fsync", path))?;
+        match check_file(&*self.disk, path, entry, self.manifest.kind(&entry.name)) {
+            Err(StateError::Damaged { what, .. }) => {
+                Err(StateError::Staged(format!("{}: {what}", entry.name)))
+            }
+            checked => checked,
+        }
     }
 }

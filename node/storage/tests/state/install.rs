@@ -239,3 +239,55 @@ fn pinned_files_outlive_merges_and_are_removed_after() {
         assert!(kept || manifest.read_file(name, 0, 1).is_err());
     }
 }
+
+/// Returns a source, a restarted target that has received 80 bytes of a file, and that file's name.
+fn broken_transfer(flipped: u8) -> (Rig, Rig, String) {
+    let (mut source, target) = (Rig::new(small_options()), Rig::new(small_options()));
+    grow(&mut [&mut source], &mut Numbers::new(50), 3);
+    let pinned = source.store.manifest();
+    let mut staging = target.store.stage(pinned.manifest().clone()).unwrap();
+    let name = staging.missing()[0].name.clone();
+    let mut bytes = pinned.read_file(&name, 0, 80).unwrap().to_vec();
+    bytes[70] ^= flipped;
+    staging.write(&name, 0, &bytes).unwrap();
+    let disk = target.disk.crash(CrashLoss::Nothing);
+    (source, target.reopen(disk), name)
+}
+
+/// Receives the rest. Returns the offset at which a file continued, and the result.
+fn resume(source: &Rig, target: &Rig, name: &str) -> (u64, Result<Staged, StateError>) {
+    let pinned = source.store.manifest();
+    let mut staging = target.store.stage(pinned.manifest().clone()).unwrap();
+    let offset = staging.received(name);
+    staging
+        .fill(|name, offset| pinned.bytes(name, offset))
+        .unwrap();
+    (offset, staging.finish())
+}
+
+#[test]
+fn a_transfer_continues_after_a_restart_and_its_files_wait_for_the_install() {
+    let (source, mut target, name) = broken_transfer(0);
+    let (offset, staged) = resume(&source, &target, &name);
+    assert_eq!(offset, 80);
+    grow(&mut [&mut target], &mut Numbers::new(51), 17);
+    target.store.install(staged.unwrap()).unwrap();
+    assert!(all(&target.store.view()) == all(&source.store.view()));
+}
+
+#[test]
+fn a_kept_file_that_is_damaged_is_received_again() {
+    let (source, target, name) = broken_transfer(1);
+    assert!(matches!(resume(&source, &target, &name), (80, Err(_))));
+    assert!(matches!(resume(&source, &target, &name), (0, Ok(_))));
+}
+
+#[test]
+fn a_node_that_catches_up_by_the_log_removes_its_staged_files() {
+    let (_, mut target, name) = broken_transfer(0);
+    let staged = target.dir.join(format!("{name}.staged"));
+    grow(&mut [&mut target], &mut Numbers::new(51), 15);
+    assert!(target.disk.exists(&staged).unwrap());
+    grow(&mut [&mut target], &mut Numbers::new(52), 1);
+    assert!(!target.disk.exists(&staged).unwrap());
+}

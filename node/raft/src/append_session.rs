@@ -21,6 +21,9 @@ const MAX_IN_FLIGHT_BYTES: usize = 4 << 20;
 /// A peer that sends no answer for this long counts as disconnected. Much longer than a slow fsync,
 /// because a broken session sends everything again.
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(1);
+/// A request also gets the time that its bytes take at this rate. Otherwise a large entry would
+/// never cross a slow link, and no later entry either.
+const SLOWEST_BYTES_PER_MS: usize = 256;
 /// A new commit index waits this long for entries to travel with. Clients do not read from
 /// followers, so the delay does no harm. Without it, each entry would cost two requests and two
 /// answers.
@@ -111,7 +114,15 @@ async fn wait_until(moment: Option<Instant>) {
 struct InFlight {
     sequence: u64,
     bytes: usize,
-    sent: Instant,
+    /// When the request was sent, or when the one before it was answered if that was later.
+    waits_since: Instant,
+}
+
+impl InFlight {
+    fn deadline(&self) -> Instant {
+        let travel = Duration::from_millis((self.bytes / SLOWEST_BYTES_PER_MS) as u64);
+        self.waits_since + ANSWER_TIMEOUT + travel
+    }
 }
 
 /// A delayed request without entries, which only carries the commit index.
@@ -180,10 +191,7 @@ impl<S: Stream<Item = AppendEntriesRequest<Types>> + Send + Unpin> Session<'_, S
     async fn next_event(&mut self) -> SessionEvent {
         let requests = self.in_flight.len() + usize::from(self.held.is_some());
         let has_room = requests < MAX_IN_FLIGHT && self.in_flight_bytes < MAX_IN_FLIGHT_BYTES;
-        let silent_at = self
-            .in_flight
-            .front()
-            .map(|oldest| oldest.sent + ANSWER_TIMEOUT);
+        let silent_at = self.in_flight.front().map(InFlight::deadline);
         let Some(wire) = self.lane.wire().as_mut() else {
             return SessionEvent::Frame(None);
         };
@@ -226,11 +234,10 @@ impl<S: Stream<Item = AppendEntriesRequest<Types>> + Send + Unpin> Session<'_, S
             Ok(Err(_)) => return Err(LinkError::Broken),
             Err(_) => return Err(LinkError::Timeout(ANSWER_TIMEOUT)),
         }
-        let sent = Instant::now();
         self.in_flight.push_back(InFlight {
             sequence: self.sequence,
             bytes,
-            sent,
+            waits_since: Instant::now(),
         });
         self.in_flight_bytes += bytes;
         Ok(())
@@ -259,6 +266,9 @@ impl<S: Stream<Item = AppendEntriesRequest<Types>> + Send + Unpin> Session<'_, S
             return Err(LinkError::Protocol("answers out of order".to_owned()));
         }
         self.in_flight_bytes -= oldest.bytes;
+        if let Some(next) = self.in_flight.front_mut() {
+            next.waits_since = Instant::now();
+        }
         let answer = wire::appended_from(appended)?;
         match &answer {
             Ok(matched) => self.lane.acknowledged = self.lane.acknowledged.max(*matched),

@@ -58,6 +58,7 @@ struct Shared {
     /// The seed for the next lane.
     seeds: AtomicU64,
     lanes: Arc<Semaphore>,
+    snapshot_turn: tokio::sync::Mutex<()>,
     stopping: watch::Receiver<bool>,
 }
 
@@ -68,6 +69,7 @@ impl Inbound {
             runtime: Handle::current(),
             seeds: AtomicU64::new(seed),
             lanes: Arc::new(Semaphore::new(MAX_LANES)),
+            snapshot_turn: tokio::sync::Mutex::default(),
             stopping,
         };
         Inbound {
@@ -133,6 +135,7 @@ impl Shared {
                     &self.served.raft,
                     &self.served.machine,
                     &self.served.log,
+                    &self.snapshot_turn,
                 )
                 .await
             }

@@ -23,6 +23,7 @@ mod handshake;
 mod inbound;
 mod leadership;
 mod link;
+mod log_hold;
 mod log_store;
 mod machine;
 mod membership;

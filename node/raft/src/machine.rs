@@ -85,7 +85,7 @@ pub struct SnapshotFiles {
     /// The membership meta as of `position`.
     pub membership: Bytes,
     /// The manifest that the peer passes to [`StateMachine::stage`]. Raft does not decode it. At
-    /// most 8 MiB.
+    /// most 4 MiB.
     pub manifest: Bytes,
     pub source: Arc<dyn SnapshotSource>,
 }
@@ -101,7 +101,7 @@ pub trait SnapshotSource: Send + Sync + Debug {
     fn check(&self) -> Result<(), Fault>;
 }
 
-/// A snapshot that is being received. Dropping this value keeps complete files for the next
+/// A snapshot that is being received. Dropping this value keeps received bytes for the next
 /// attempt.
 pub trait SnapshotStage: Send + Sync + Debug {
     /// Returns the files, or the rests of files, that this node lacks.

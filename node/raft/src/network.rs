@@ -4,6 +4,7 @@ use crate::append_session::AppendLane;
 use crate::apply_thread::ApplyMode;
 use crate::handshake::Target;
 use crate::link::Links;
+use crate::log_hold::LogHolds;
 use crate::peer::{NodeId, Peer};
 use crate::snapshot_send;
 use crate::state_machine::SnapshotData;
@@ -27,6 +28,7 @@ use openraft::raft::{
 };
 use proto::answer::Answer;
 use proto::call::Call;
+use std::sync::Arc;
 use std::time::Duration;
 use steadfast_proto::internal::raft::v1 as proto;
 
@@ -35,6 +37,7 @@ use steadfast_proto::internal::raft::v1 as proto;
 pub(crate) struct Network {
     pub(crate) links: Links,
     pub(crate) mode: ApplyMode,
+    pub(crate) holds: Arc<LogHolds>,
     /// Limits the bytes per second that are read and sent for a snapshot.
     pub(crate) snapshot_rate: u64,
     /// Receives the reason when a file of this node is damaged.

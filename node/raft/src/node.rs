@@ -1,5 +1,7 @@
 //! The handle through which the node uses Raft.
 
+mod snapshots;
+
 use crate::bootstrap::{self, BootstrapError, Bootstrapped};
 use crate::config::RaftOptions;
 use crate::exchange::{Exchanger, StatusExchange, peer_of};
@@ -7,6 +9,7 @@ use crate::handshake::{Identity, Target};
 use crate::inbound::{Inbound, Served};
 use crate::leadership::{self, Leadership};
 use crate::link::Links;
+use crate::log_hold::LogHolds;
 use crate::log_store::LogStore;
 use crate::machine::StateMachine;
 use crate::membership::{self, Members, MembershipError};
@@ -15,7 +18,7 @@ use crate::peer::{NodeId, Peer};
 use crate::propose::{self, Proposed};
 use crate::read_index::{ReadError, ReadIndex};
 use crate::state_machine::Machine;
-use crate::transport::{LinkError, Transport};
+use crate::transport::Transport;
 use crate::types::{Raft, Runtime};
 use crate::watchdog::Watchdog;
 use openraft::Instant as _;
@@ -378,58 +381,6 @@ impl RaftNode {
         leadership.is_leader && leadership.term != handed_over
     }
 
-    /// Tells Raft that a snapshot up to `index` is durable. Raft may then purge the log up to this
-    /// index, except for the entries that it keeps for followers that were away.
-    pub async fn snapshot_durable(&self, index: u64) -> Result<(), MembershipError> {
-        if self.progress().snapshot.is_some_and(|known| known >= index) {
-            return Ok(());
-        }
-        self.inner
-            .raft
-            .trigger()
-            .snapshot()
-            .await
-            .map_err(|_| MembershipError::Stopped)
-    }
-
-    /// Sends this node's newest snapshot to a peer that has a wrong state and asks for a
-    /// replacement. Runs in the background, and at most once per peer at a time.
-    pub fn send_rebuild(&self, to: NodeId) {
-        let Some(peer) = self.members().peers.get(&to).cloned() else {
-            return;
-        };
-        if !self.rebuilding().insert(to) {
-            return;
-        }
-        let node = self.clone();
-        let target = Target {
-            node_id: to,
-            address: peer.raft_address,
-            node_uuid: peer.node_uuid,
-        };
-        self.task("rebuild", async move {
-            match node.rebuild(&target).await {
-                Ok(()) => tracing::warn!(peer = to, "a peer's state was rebuilt from this node's"),
-                Err(error) => tracing::info!(peer = to, %error, "no rebuild; it asks again"),
-            }
-            node.rebuilding().remove(&to);
-        });
-    }
-
-    async fn rebuild(&self, target: &Target) -> Result<(), LinkError> {
-        let failed = |error: std::io::Error| LinkError::Failed(error.to_string());
-        let snapshot = self.inner.machine.newest_snapshot().await.map_err(failed)?;
-        let Some(snapshot) = snapshot else {
-            return Err(LinkError::Failed("no snapshot here".to_owned()));
-        };
-        let vote = self.inner.raft.metrics().borrow_watched().vote;
-        self.inner.network.rebuild(target, vote, snapshot).await
-    }
-
-    fn rebuilding(&self) -> parking_lot::MutexGuard<'_, BTreeSet<NodeId>> {
-        self.inner.rebuilding.lock()
-    }
-
     /// Sets whether this node starts an election when it misses a leader. The default is true. The
     /// node accepts a leadership that another node hands over in both cases.
     pub fn set_candidacy(&self, stands: bool) {
@@ -503,6 +454,7 @@ async fn start(
     let network = Network {
         links: links.clone(),
         mode: options.apply,
+        holds: Arc::new(LogHolds::new(log.clone())),
         snapshot_rate: options.snapshot_rate,
         watchdog: watchdog.clone(),
     };

@@ -14,18 +14,32 @@ use openraft::async_runtime::WatchReceiver;
 use std::time::Duration;
 use steadfast_proto::internal::raft::v1 as proto;
 use steadfast_storage::log::Position;
+use tokio::sync::{Mutex, mpsc};
 use tokio::time::timeout;
 
 /// Limits how long this node waits for the next frame of the leader. The files received so far are
 /// kept for the next attempt.
 const IDLE_TIMEOUT: Duration = Duration::from_secs(10);
+/// During long work, this node tells the sender this often that it is still at work.
+const REPORT_INTERVAL: Duration = Duration::from_secs(5);
 
-/// Receives a snapshot and installs it. Reports a failure to the sender.
-pub(crate) async fn receive(mut wire: Wire, raft: &Raft, machine: &Machine, log: &LogStore) {
-    let last = match transfer(&mut wire, raft, machine, log).await {
+/// Receives a snapshot and installs it. Reports a failure to the sender. `turn` allows one
+/// transfer at a time, because all use the same staged files.
+pub(crate) async fn receive(
+    mut wire: Wire,
+    raft: &Raft,
+    machine: &Machine,
+    log: &LogStore,
+    turn: &Mutex<()>,
+) {
+    let last = match transfer(&mut wire, raft, machine, log, turn).await {
         Ok(vote) => Body::Installed(proto::SnapshotInstalled {
             vote: Some(wire::vote_to(&vote)),
         }),
+        // The sender continues after a closed lane, but would check all its files after a failure.
+        Err(error @ (LinkError::Broken | LinkError::Timeout(_))) => {
+            return tracing::info!(%error, "a snapshot was interrupted; its files are kept");
+        }
         Err(error) => {
             tracing::warn!(%error, "snapshot not received");
             Body::Failed(error.to_string())
@@ -47,11 +61,26 @@ fn failed(error: &dyn std::fmt::Display) -> LinkError {
     LinkError::Failed(error.to_string())
 }
 
+/// Does work whose time grows with the state, and keeps the sender from timing out meanwhile. The
+/// work goes on if the lane breaks.
+async fn reporting<T>(sender: &mpsc::Sender<proto::Frame>, work: impl Future<Output = T>) -> T {
+    let mut work = std::pin::pin!(work);
+    loop {
+        if let Ok(result) = timeout(REPORT_INTERVAL, &mut work).await {
+            return result;
+        }
+        // The sender reads the number of chunks only while it sends them.
+        let report = Body::Received(proto::SnapshotReceived::default());
+        drop(sender.try_send(frame(report)));
+    }
+}
+
 async fn transfer(
     wire: &mut Wire,
     raft: &Raft,
     machine: &Machine,
     log: &LogStore,
+    turn: &Mutex<()>,
 ) -> Result<Vote, LinkError> {
     let Body::Offer(offer) = next(wire).await? else {
         return Err(LinkError::Protocol(
@@ -66,6 +95,11 @@ async fn transfer(
         last_membership: membership,
     };
 
+    let _turn = tokio::select! {
+        biased;
+        turn = reporting(&wire.sender, turn.lock()) => turn,
+        _ = wire.receiver.next() => return Err(LinkError::Broken),
+    };
     let (mine, applied) = {
         let metrics = raft.metrics();
         let metrics = metrics.borrow_watched();
@@ -89,8 +123,7 @@ async fn transfer(
         meta,
         snapshot: SnapshotData::Received(received),
     };
-    let response = raft
-        .install_full_snapshot(vote, snapshot)
+    let response = reporting(&wire.sender, raft.install_full_snapshot(vote, snapshot))
         .await
         .map_err(|e| failed(&e))?;
     Ok(response.vote)
@@ -110,7 +143,8 @@ async fn rebuild(
         return Err(unwanted());
     }
     let snapshot = receive_files(wire, machine, manifest).await?;
-    let done = machine.rebuild(snapshot, position, log.clone()).await;
+    let done = machine.rebuild(snapshot, position, log.clone());
+    let done = reporting(&wire.sender, done).await;
     if done.map_err(|error| failed(&error))? {
         Ok(())
     } else {
@@ -141,7 +175,8 @@ async fn receive_files(
     };
     send(wire, Body::Want(want)).await?;
     let stage = fill(wire, machine, stage, &files).await?;
-    blocking(machine.mode(), move || stage.finish())
+    let checked = blocking(machine.mode(), move || stage.finish());
+    reporting(&wire.sender, checked)
         .await
         .map_err(|error| failed(&error))?
         .map_err(|error| failed(&error))
@@ -190,4 +225,22 @@ async fn fill(
         }
     }
     Ok(stage)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[tokio::test(start_paused = true)]
+    async fn an_install_of_an_hour_is_never_silent_and_outlives_its_lane() {
+        let (sender, mut frames) = mpsc::channel(1);
+        let install = reporting(&sender, tokio::time::sleep(Duration::from_secs(3_600)));
+        let leader = async move {
+            for _ in 0..600 {
+                let report = timeout(IDLE_TIMEOUT, frames.recv()).await.unwrap().unwrap();
+                assert!(matches!(report.body, Some(Body::Received(_))));
+            }
+        };
+        tokio::join!(install, leader);
+    }
 }

@@ -3,6 +3,7 @@
 use crate::apply_thread::blocking;
 use crate::encoding;
 use crate::handshake::{self, Target};
+use crate::log_hold::STALL_LIMIT;
 use crate::machine::SnapshotFiles;
 use crate::network::Network;
 use crate::state_machine::{CHUNK_BYTES, SnapshotData};
@@ -12,44 +13,29 @@ use crate::wire::{self, Body, frame};
 use futures::StreamExt;
 use std::time::Duration;
 use steadfast_proto::internal::raft::v1 as proto;
-use tokio::time::{Instant, sleep_until, timeout};
+use tokio::time::{Instant, sleep, sleep_until, timeout};
 
 /// Limits the chunks that the peer has not confirmed. This limits the memory of a transfer to 2 MiB
 /// on each side.
 const WINDOW: u64 = 8;
 /// Limits how long the sender waits for the peer to confirm a chunk.
 const IDLE_TIMEOUT: Duration = Duration::from_secs(10);
-/// Limits the installation. The peer may have to read the whole new state.
+/// Limits the silence of a peer that installs. A peer reports every few seconds that it is still at
+/// work, but older programs do not.
 const INSTALL_TIMEOUT: Duration = Duration::from_secs(120);
 /// Limits the wait for the answer to an offer. The peer first looks which files it has.
 const STAGE_TIMEOUT: Duration = Duration::from_secs(30);
+/// Pause before a broken transfer continues.
+const RESUME_PAUSE: Duration = Duration::from_millis(250);
 
 /// Sends a snapshot, waits for its installation, and returns the peer's vote. With `rebuild`, the
 /// snapshot replaces a wrong state, even if the peer has already applied its entries. When the peer
 /// cannot use the snapshot, this node checks its own files. If they are damaged, this node stops,
 /// so that another node leads and sends its own snapshot.
+///
+/// A transfer that makes progress continues after a broken link, with the same snapshot: after a
+/// merge, a newer one has none of the files that the peer has received.
 pub(crate) async fn send(
-    network: &Network,
-    target: &Target,
-    vote: Vote,
-    snapshot: Snapshot,
-    rebuild: bool,
-) -> Result<Vote, LinkError> {
-    let source = match &snapshot.snapshot {
-        SnapshotData::Files(files) => Some(files.source.clone()),
-        SnapshotData::Received(_) => None,
-    };
-    let sent = send_files(network, target, vote, snapshot, rebuild).await;
-    if let (Err(LinkError::Failed(_)), Some(source)) = (&sent, source) {
-        let checked = blocking(network.mode, move || source.check()).await;
-        if let Ok(Err(damage)) = checked {
-            network.watchdog.fail(damage.to_string());
-        }
-    }
-    sent
-}
-
-async fn send_files(
     network: &Network,
     target: &Target,
     vote: Vote,
@@ -61,44 +47,87 @@ async fn send_files(
             "a received snapshot cannot be sent".to_owned(),
         ));
     };
-    let links = &network.links;
-    let wire = handshake::open(&*links.transport, &links.identity, target, Lane::Snapshot).await?;
-    let mut transfer = Transfer {
-        network,
-        wire,
-        files,
-        chunks: 0,
-        taken: 0,
-    };
     let offer = proto::SnapshotOffer {
         vote: Some(wire::vote_to(&vote)),
         last_log_id: snapshot.meta.last_log_id.as_ref().map(wire::log_id_to),
         membership: encoding::stored_membership_bytes(&snapshot.meta.last_membership),
-        manifest: transfer.files.manifest.clone(),
+        manifest: files.manifest.clone(),
         rebuild,
     };
-    transfer.put(Body::Offer(offer)).await?;
-    let mut sent = 0;
-    match transfer.get(STAGE_TIMEOUT).await? {
-        Body::Want(want) => {
-            let mut pace = Pace {
-                started: Instant::now(),
-                rate: network.snapshot_rate.max(1),
-            };
-            for (number, file) in (0u32..).zip(&want.files) {
-                sent += transfer.file(number, file, &mut pace, sent).await?;
-            }
-        }
-        // The peer knows a newer leader or needs no snapshot, so it wants no files.
-        Body::Installed(installed) => return wire::vote_from(installed.vote.as_ref()),
-        other => return Err(unexpected(&other)),
-    }
-    tracing::info!(peer = target.node_id, bytes = sent, "snapshot sent");
+    let mut sending = Sending {
+        network,
+        target,
+        offer,
+        files,
+        progress_at: None,
+        least_wanted: u64::MAX,
+    };
     loop {
-        match transfer.get(INSTALL_TIMEOUT).await? {
-            Body::Received(_) => {}
-            Body::Installed(installed) => return wire::vote_from(installed.vote.as_ref()),
-            other => return Err(unexpected(&other)),
+        match sending.attempt().await {
+            Err(
+                error @ (LinkError::Broken | LinkError::Timeout(_) | LinkError::Unreachable(_)),
+            ) if sending
+                .progress_at
+                .is_some_and(|at| at.elapsed() < STALL_LIMIT) =>
+            {
+                tracing::debug!(peer = target.node_id, %error, "the snapshot continues soon");
+                sleep(RESUME_PAUSE).await;
+            }
+            // A peer that refuses the offer has seen no file, so there is nothing to check then.
+            Err(error @ LinkError::Failed(_)) if sending.least_wanted < u64::MAX => {
+                let source = sending.files.source;
+                if let Ok(checked) = blocking(network.mode, move || source.check()).await {
+                    network.watchdog.fail_on_error(checked);
+                }
+                return Err(error);
+            }
+            result => return result,
+        }
+    }
+}
+
+/// The sending of one snapshot, over all its attempts.
+struct Sending<'n> {
+    network: &'n Network,
+    target: &'n Target,
+    offer: proto::SnapshotOffer,
+    files: SnapshotFiles,
+    progress_at: Option<Instant>,
+    /// The fewest bytes that the peer has asked for.
+    least_wanted: u64,
+}
+
+impl Sending<'_> {
+    async fn attempt(&mut self) -> Result<Vote, LinkError> {
+        let (links, lane) = (&self.network.links, Lane::Snapshot);
+        let wire = handshake::open(&*links.transport, &links.identity, self.target, lane).await?;
+        Transfer {
+            sending: self,
+            wire,
+            chunks: 0,
+            taken: 0,
+        }
+        .run()
+        .await
+    }
+
+    fn note_progress(&mut self) {
+        self.progress_at = Some(Instant::now());
+        // A peer that rebuilds its state has the log itself.
+        if !self.offer.rebuild {
+            self.network.holds.extend(self.target.node_id);
+        }
+    }
+
+    fn note_wanted(&mut self, want: &proto::SnapshotWant) {
+        let rests = want
+            .files
+            .iter()
+            .map(|file| file.length.saturating_sub(file.offset));
+        let bytes = rests.fold(0, u64::saturating_add);
+        if bytes < self.least_wanted {
+            self.least_wanted = bytes;
+            self.note_progress();
         }
     }
 }
@@ -123,16 +152,51 @@ impl Pace {
     }
 }
 
-struct Transfer<'n> {
-    network: &'n Network,
+/// One attempt, on one lane.
+struct Transfer<'s, 'n> {
+    sending: &'s mut Sending<'n>,
     wire: Wire,
-    files: SnapshotFiles,
     /// The number of chunks sent. `taken` counts those that the peer has confirmed.
     chunks: u64,
     taken: u64,
 }
 
-impl Transfer<'_> {
+impl Transfer<'_, '_> {
+    async fn run(mut self) -> Result<Vote, LinkError> {
+        self.put(Body::Offer(self.sending.offer.clone())).await?;
+        let want = match self.answer(STAGE_TIMEOUT).await? {
+            Body::Want(want) => want,
+            // The peer knows a newer leader or needs no snapshot, so it wants no files.
+            Body::Installed(installed) => return wire::vote_from(installed.vote.as_ref()),
+            other => return Err(unexpected(&other)),
+        };
+        self.sending.note_wanted(&want);
+        let mut pace = Pace {
+            started: Instant::now(),
+            rate: self.sending.network.snapshot_rate.max(1),
+        };
+        let mut sent = 0;
+        for (number, file) in (0u32..).zip(&want.files) {
+            sent += self.file(number, file, &mut pace, sent).await?;
+        }
+        let peer = self.sending.target.node_id;
+        tracing::info!(peer, bytes = sent, "snapshot sent");
+        match self.answer(INSTALL_TIMEOUT).await? {
+            Body::Installed(installed) => wire::vote_from(installed.vote.as_ref()),
+            other => Err(unexpected(&other)),
+        }
+    }
+
+    /// Waits for the peer's answer, for as long as the peer reports that it is at work.
+    async fn answer(&mut self, silence: Duration) -> Result<Body, LinkError> {
+        loop {
+            match self.get(silence).await? {
+                Body::Received(_) => self.sending.note_progress(),
+                answer => return Ok(answer),
+            }
+        }
+    }
+
     async fn put(&mut self, body: Body) -> Result<(), LinkError> {
         match timeout(IDLE_TIMEOUT, self.wire.sender.send(frame(body))).await {
             Ok(Ok(())) => Ok(()),
@@ -158,8 +222,8 @@ impl Transfer<'_> {
         let mut offset = file.offset;
         while offset < file.length {
             pace.until_allowed(before + offset - file.offset).await;
-            let (source, name) = (self.files.source.clone(), file.name.clone());
-            let bytes = blocking(self.network.mode, move || {
+            let (source, name) = (self.sending.files.source.clone(), file.name.clone());
+            let bytes = blocking(self.sending.network.mode, move || {
                 source.read(&name, offset, CHUNK_BYTES)
             })
             .await
@@ -182,6 +246,7 @@ impl Transfer<'_> {
                     Body::Received(received) => self.taken = received.chunks.min(self.chunks),
                     other => return Err(unexpected(&other)),
                 }
+                self.sending.note_progress();
             }
         }
         Ok(offset - file.offset)

@@ -81,6 +81,9 @@ pub(super) async fn watch_disk(core: &Core) {
                 low = room.low;
                 let was_low = core.disk_low.swap(low, Ordering::Relaxed);
                 let free = room.space.free;
+                if let Some(raft) = core.raft() {
+                    raft.limit_held_log(if low { 0 } else { free / 2 });
+                }
                 if room.empty {
                     core.watchdog
                         .fail(format!("the disk is full: {free} bytes are free"));

@@ -18,6 +18,7 @@ mod determinism;
 mod distant;
 mod faults;
 mod handshake;
+mod limits;
 mod log_store;
 mod majority;
 mod members;

@@ -83,7 +83,7 @@ impl Transport for HalfOpening {
     }
 }
 
-/// Returns a wire that delays each frame by `delay` and keeps the order.
+/// Returns a wire that delays each frame by `delay` and keeps the order. It sends 1 MB a second.
 fn distant(wire: Wire, delay: Duration) -> Wire {
     if delay.is_zero() {
         return wire;
@@ -92,6 +92,10 @@ fn distant(wire: Wire, delay: Duration) -> Wire {
     let mut sent = delayed(ReceiverStream::new(sent).boxed(), delay);
     tokio::spawn(async move {
         while let Some(frame) = sent.next().await {
+            let millis = prost::Message::encoded_len(&frame) as u64 / 1_000;
+            if millis > 0 {
+                tokio::time::sleep(Duration::from_millis(millis)).await;
+            }
             if wire.sender.send(frame).await.is_err() {
                 return;
             }

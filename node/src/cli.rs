@@ -17,6 +17,7 @@ use clap::{CommandFactory, FromArgMatches, Parser, Subcommand};
 use std::ffi::OsString;
 use std::io::Write;
 use std::process::ExitCode;
+use steadfast_raft::Watchdog;
 
 /// The command line of `steadfast`.
 #[derive(Debug, Parser)]
@@ -176,6 +177,17 @@ pub fn run(args: Vec<OsString>) -> ExitCode {
         Command::Backup(args) => backup::run(args),
         Command::Restore(args) => restore::run(&args),
     })
+}
+
+/// Runs a command that starts tasks with [`Watchdog::current`]. The panic of one fails the command.
+pub(crate) async fn watched(
+    command: impl Future<Output = Result<(), Failure>>,
+) -> Result<(), Failure> {
+    let watchdog = Watchdog::default();
+    tokio::select! {
+        result = watchdog.watched("main", Box::pin(command)) => result,
+        reason = watchdog.failed() => Err(Failure::failed(reason)),
+    }
 }
 
 /// Logs a panic as one line that users can report.

@@ -103,6 +103,39 @@ async fn a_connection_ends_after_its_maximum_age() {
     node.stop().await;
 }
 
+/// A backup, or a watch of the health, may last much longer than a poll.
+#[tokio::test(start_paused = true)]
+async fn an_old_connection_gets_a_goaway_and_its_calls_go_on() {
+    let environment = Environment::embedded(Arc::new(RealClock::default())).unwrap();
+    let node = Node::start_with(NodeOptions::embedded(), environment)
+        .await
+        .unwrap();
+    let stream = TcpStream::connect(&node.addresses().grpc).await.unwrap();
+    stream.set_nodelay(true).unwrap();
+    let (mut sender, connection) = h2::client::handshake(stream).await.unwrap();
+    tokio::spawn(connection);
+    let request = http::Request::post("http://node/grpc.health.v1.Health/Check");
+    let (answer, mut body) = sender
+        .send_request(request.body(()).unwrap(), false)
+        .unwrap();
+
+    sleep(CONNECTION_AGE + PATIENCE).await;
+    let refusal = sender.clone().ready().await.unwrap_err();
+    assert!(refusal.is_go_away() && refusal.is_remote(), "{refusal:?}");
+    assert_eq!(refusal.reason(), Some(h2::Reason::NO_ERROR));
+
+    sleep(CONNECTION_AGE).await;
+    let empty_message = Bytes::from_static(&[0; 5]);
+    body.send_data(empty_message, true).unwrap();
+    let mut answer = answer.await.unwrap().into_body();
+    while answer.data().await.transpose().unwrap().is_some() {}
+    assert_eq!(
+        answer.trailers().await.unwrap().unwrap()["grpc-status"],
+        "0"
+    );
+    node.stop().await;
+}
+
 /// Waits until the node reports a status.
 async fn hear(health: &mut Streaming<HealthCheckResponse>, status: ServingStatus) {
     let heard = async { while health.message().await.unwrap().unwrap().status() != status {} };

@@ -253,6 +253,27 @@ fn clocks_and_chance_come_through_their_seams() {
     }
 }
 
+/// The panic of a task that nobody watches leaves a node that looks ready and does nothing.
+#[test]
+fn the_watchdog_starts_all_tasks_and_threads() {
+    // The others are no part of a running node, and wait for their tasks.
+    let exempt = ["/watchdog.rs", "/cli/bench", "/restore", "/tests"];
+    for (path, text) in files("node", &[".rs"]) {
+        let tests = text.find("mod tests {").unwrap_or(text.len());
+        for line in text[..tests].lines() {
+            // `spawn()` starts a process.
+            let starts =
+                line.replace("spawn()", "").contains("spawn(") && !line.contains(".watched(");
+            let hides = line.contains("spawn_blocking(") && !text.contains("resume_unwind");
+            let is_exempt = exempt.iter().any(|part| path.contains(part));
+            assert!(
+                is_exempt || !(starts || hides),
+                "{path}: use the Watchdog: {line}"
+            );
+        }
+    }
+}
+
 #[test]
 fn no_file_is_too_long_and_no_name_is_banned() {
     let mut found = Vec::new();

@@ -8,13 +8,14 @@ pub mod ports;
 use crate::cli::proxy::backend::{Backend, Backends, Lane};
 use crate::cli::proxy::front::{CONNECTIONS_MAX, Front};
 use crate::cli::server::SeedArgs;
-use crate::cli::{Failure, http_get, one_thread_runtime, say, wait_for_stop_signal};
+use crate::cli::{Failure, http_get, one_thread_runtime, say, wait_for_stop_signal, watched};
 use child::{ChildEvent, ChildSpec};
 use file::{DevFile, DevNode};
 use ports::NodePorts;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 use steadfast_proto::internal::admin::v1 as admin;
+use steadfast_raft::Watchdog;
 use tokio::net::TcpListener;
 use tokio::sync::mpsc;
 use tokio::task::JoinSet;
@@ -184,8 +185,11 @@ pub(crate) async fn serve(
     let http = listen(args.http_port, "the front door, --http-port").await?;
     let door = grpc.local_addr().map_err(file_error)?.to_string();
     let specs = child_specs(args, &data_dir, &ports, &door, node_logs)?;
-    let cluster = Cluster::start(data_dir, specs, node_logs, grpc, http)?;
-    cluster.run(until).await
+    watched(async {
+        let cluster = Cluster::start(data_dir, specs, node_logs, grpc, http)?;
+        cluster.run(until).await
+    })
+    .await
 }
 
 async fn listen(port: u16, what: &str) -> Result<TcpListener, DevError> {
@@ -291,13 +295,14 @@ impl Cluster {
                 backends: backends.clone(),
                 connections: CONNECTIONS_MAX,
             };
-            tokio::spawn(front.serve(listener, close.clone()));
+            Watchdog::current().task("proxy", front.serve(listener, close.clone()));
         }
         // 64 is enough: a node starts and ends at most once a second, and the parent reads at once.
         let (sender, happened) = mpsc::channel(64);
         let mut children = JoinSet::new();
         for spec in specs {
-            children.spawn(child::supervise(spec, sender.clone(), stop.clone()));
+            let supervised = child::supervise(spec, sender.clone(), stop.clone());
+            children.spawn(Watchdog::current().watched("supervisor", supervised));
         }
         Ok(Cluster {
             data_dir,
@@ -450,7 +455,7 @@ async fn serving(nodes: Vec<DevNode>) -> Result<String, DevError> {
     let cluster_id = timeout_at(deadline, cluster_id(first))
         .await
         .map_err(|_| DevError::NotReady { id: first.id })?;
-    tokio::spawn(enable_newest_engine_version(nodes));
+    Watchdog::current().task("engine version", enable_newest_engine_version(nodes));
     Ok(cluster_id)
 }
 

@@ -1,13 +1,14 @@
 //! `steadfast proxy`: gives clients one address for the whole cluster.
 //!
 //! The proxy connects each client to the leader if possible, else to another node that serves. It
-//! resets the connections to a node that stopped serving, so that clients retry at once instead of
-//! waiting for a time-out. It does not read the data that it forwards.
+//! resets the connections to a node that stopped serving while another serves, so that clients retry
+//! at once instead of waiting for a time-out. It does not read the data that it forwards.
 
 pub mod backend;
 pub mod front;
+mod resets;
 
-use crate::cli::{Failure, one_thread_runtime, say, wait_for_stop_signal};
+use crate::cli::{Failure, one_thread_runtime, say, wait_for_stop_signal, watched};
 use crate::config;
 use backend::{Backend, Backends, Lane};
 use tokio::net::TcpListener;
@@ -46,7 +47,7 @@ fn backend(text: &str) -> Result<Backend, String> {
 
 /// Forwards connections until SIGTERM or Ctrl-C.
 pub fn run(args: ProxyArgs) -> Result<(), Failure> {
-    one_thread_runtime()?.block_on(async {
+    one_thread_runtime()?.block_on(watched(async {
         let listener = TcpListener::bind(&args.listen).await.map_err(|error| {
             Failure::failed(format!(
                 "cannot listen on {}: {error}; choose another --listen",
@@ -71,5 +72,5 @@ pub fn run(args: ProxyArgs) -> Result<(), Failure> {
         }
         stop.cancel();
         Ok(())
-    })
+    }))
 }

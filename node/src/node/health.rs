@@ -50,8 +50,15 @@ impl Health for NodeHealth {
             if self.shard.is_leader() {
                 return self.shard.read().await.is_ok();
             }
+            let mut leadership = self.shard.leadership();
+            leadership.mark_unchanged();
             match self.shard.leader_http_address() {
-                Some(address) if through_leader => self.probe.serves(&address).await,
+                Some(address) if through_leader => tokio::select! {
+                    biased;
+                    serves = self.probe.serves(&address) => serves,
+                    // The proxy asks again at once, and must not wait for a former leader.
+                    _ = leadership.changed() => false,
+                },
                 Some(_) | None => false,
             }
         })

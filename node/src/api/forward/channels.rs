@@ -272,4 +272,49 @@ mod tests {
             server.await.expect("no panic").expect("no error");
         }
     }
+
+    #[tokio::test]
+    async fn an_address_beyond_the_limit_gets_a_connection_too() {
+        let channels = Channels::default();
+        for node in 0..=CONNECTIONS_MAX {
+            // A connection opens only at its first call.
+            assert!(
+                channels
+                    .connection(&format!("node-{node}.invalid:1"), false)
+                    .is_some()
+            );
+            assert!(channels.0.lock().len() <= CONNECTIONS_MAX);
+        }
+    }
+
+    #[tokio::test]
+    async fn forwarded_calls_finish_or_stay_unsent_while_their_connections_age() {
+        const AGE: Duration = Duration::from_millis(40);
+        let listener = TcpListener::bind("127.0.0.1:0").await.expect("a port");
+        let address = listener.local_addr().expect("an address").to_string();
+        let seen = Arc::new(Mutex::new(0));
+        let counter = seen.clone();
+        let slow = tower::service_fn(move |_: Request<Body>| {
+            *counter.lock() += 1;
+            async {
+                tokio::time::sleep(3 * AGE).await;
+                Ok::<_, std::convert::Infallible>(Response::new(Body::empty()))
+            }
+        });
+        let incoming = steadfast_raft::transport::listener::Listener::from(listener).incoming();
+        let leader = tonic::transport::Server::builder().max_connection_age(AGE);
+        tokio::spawn(leader.serve_with_incoming(slow, incoming));
+        let (channels, address) = (&Channels::default(), &address);
+        let calls = (0..400).map(|number| async move {
+            tokio::time::sleep(Duration::from_millis(number)).await;
+            while let Err(failure) = channels
+                .send(address, false, Request::new(Body::empty()))
+                .await
+            {
+                assert!(!failure.was_sent, "the outcome of call {number} is unknown");
+            }
+        });
+        futures::future::join_all(calls).await;
+        assert_eq!(*seen.lock(), 400);
+    }
 }

@@ -1,22 +1,20 @@
 //! The nodes behind the proxy, and their last known health.
 
+use super::resets::{PATIENCE_MAX, PATIENCE_MIN, Resets};
 use crate::cli::http_get::HttpConnection;
 use crate::http::LeaderAnswer;
+use parking_lot::Mutex;
 use std::io;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
+use steadfast_raft::Watchdog;
 use tokio::sync::watch;
+use tokio::time::{Instant, sleep_until, timeout};
 use tokio_util::sync::CancellationToken;
 
-/// The interval of probes to one node. Together with [`PROBE_LIMIT`] it ensures that the proxy
-/// notices within a second that a node stopped serving.
-const PROBE_EVERY: Duration = Duration::from_millis(200);
-/// Limits the wait for an answer.
-const PROBE_LIMIT: Duration = Duration::from_millis(500);
-/// After this many "not ready" answers in a row, the proxy resets the connections to a node, if
-/// another node serves. A single such answer may only mean an election.
-const NOT_READY_MAX: u32 = 2;
+/// Limits the wait for a connection. A node's system accepts it even while the node is slow.
+const CONNECT_LIMIT: Duration = Duration::from_secs(1);
 
 /// The addresses of one node.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -39,8 +37,10 @@ pub enum Lane {
 /// The health of a node, from its last answer.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Health {
-    /// The node did not answer.
+    /// The node refused the probe, or has not been asked yet.
     Down,
+    /// The answer is late. The node may be slow, paused or cut off.
+    Silent,
     /// The node runs but cannot serve: there is no leader, or the node cannot reach the leader.
     Waiting,
     /// The node serves by forwarding calls to the leader.
@@ -78,6 +78,7 @@ impl Node {
 pub struct Backends {
     nodes: Arc<Vec<Node>>,
     turn: Arc<AtomicUsize>,
+    resets: Arc<Mutex<Resets>>,
     /// Changes whenever the health of a node changes.
     changes: watch::Sender<u64>,
 }
@@ -91,6 +92,7 @@ impl Backends {
             cut: watch::Sender::new(0),
         });
         let all = Backends {
+            resets: Arc::new(Mutex::new(Resets::new(nodes.len()))),
             nodes: Arc::new(nodes.collect()),
             turn: Arc::default(),
             changes: watch::Sender::new(0),
@@ -98,7 +100,9 @@ impl Backends {
         for index in 0..all.nodes.len() {
             let all = all.clone();
             let stop = stop.clone();
-            tokio::spawn(async move { stop.run_until_cancelled(all.probe(index)).await });
+            Watchdog::current().task("probe", async move {
+                stop.run_until_cancelled(all.probe(index)).await
+            });
         }
         all
     }
@@ -112,7 +116,8 @@ impl Backends {
     }
 
     /// Returns the nodes to try for a new connection, best first: the leader, then the nodes that
-    /// serve, in rotation, then the waiting nodes, whose callers wait until there is a leader.
+    /// serve, in rotation, then the waiting nodes, whose callers wait until there is a leader,
+    /// then the silent ones.
     pub fn order(&self) -> Vec<usize> {
         let turn = self.turn.fetch_add(1, Ordering::Relaxed);
         let count = self.nodes.len();
@@ -138,75 +143,58 @@ impl Backends {
     async fn probe(&self, index: usize) {
         let node = &self.nodes[index];
         let mut connection = None;
-        let mut tracker = NotReadyTracker::default();
-        let mut ticks = tokio::time::interval(PROBE_EVERY);
-        ticks.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
+        let mut due = Instant::now();
         loop {
-            ticks.tick().await;
-            let health = match ask(&mut connection, &node.backend.http).await {
-                Ok(LeaderAnswer { ready: false, .. }) => Health::Waiting,
-                Ok(LeaderAnswer { leads: true, .. }) => Health::Leads,
-                Ok(_) => Health::Serves,
+            sleep_until(due).await;
+            self.resets.lock().asked(index, Instant::now());
+            let mut answer = std::pin::pin!(ask_health(&mut connection, &node.backend.http));
+            let health = match timeout(PATIENCE_MIN, &mut answer).await {
+                Ok(health) => health,
                 Err(_) => {
-                    connection = None;
-                    Health::Down
+                    self.set_health(node, Health::Silent);
+                    answer.await
                 }
             };
-            let before = node.health.send_replace(health);
-            if tracker.must_reset_connections(before, health, self.another_serves(index)) {
-                node.cut.send_modify(|times| *times += 1);
-            }
-            if before != health {
-                self.changes.send_modify(|times| *times += 1);
-            }
+            self.set_health(node, health);
+            due = self.note_answer(index, health, due);
         }
     }
 
-    fn another_serves(&self, index: usize) -> bool {
-        let others = self
-            .nodes
-            .iter()
-            .enumerate()
-            .filter(|(other, _)| *other != index);
-        others
-            .into_iter()
-            .any(|(_, node)| *node.health.borrow() >= Health::Serves)
+    fn set_health(&self, node: &Node, health: Health) {
+        if node.health.send_replace(health) != health {
+            self.changes.send_modify(|times| *times += 1);
+        }
+    }
+
+    /// Resets the connections that the answer speaks against. Returns when the next probe is due.
+    fn note_answer(&self, index: usize, health: Health, due: Instant) -> Instant {
+        let (mut resets, now) = (self.resets.lock(), Instant::now());
+        for reset in resets.answered(index, health, due, now) {
+            let Node { backend, cut, .. } = &self.nodes[reset];
+            if !cut.is_closed() {
+                tracing::info!(
+                    node = backend.grpc,
+                    connections = cut.receiver_count(),
+                    "the proxy resets the connections to a node, because another serves instead"
+                );
+                cut.send_modify(|times| *times += 1);
+            }
+        }
+        now.max(due + resets.interval(now))
     }
 }
 
-/// The time in which a node answers "not ready".
-#[derive(Debug, Default)]
-struct NotReadyTracker {
-    /// The number of "not ready" answers in a row.
-    not_ready: u32,
-    /// Whether the connections were reset, and another node has served ever since, so that the
-    /// proxy made no new connection to this node.
-    cut: bool,
-}
-
-impl NotReadyTracker {
-    /// Returns whether to reset the node's connections. This is so when the node went down, or when it is not
-    /// ready while another node serves. The other node may also begin to serve only after an election.
-    fn must_reset_connections(
-        &mut self,
-        before: Health,
-        now: Health,
-        another_serves: bool,
-    ) -> bool {
-        match now {
-            Health::Down => {
-                *self = Self::default();
-                before != Health::Down
-            }
-            Health::Serves | Health::Leads => {
-                *self = Self::default();
-                false
-            }
-            Health::Waiting => {
-                self.not_ready = self.not_ready.saturating_add(1);
-                let ends = another_serves && self.not_ready >= NOT_READY_MAX;
-                let was_cut = std::mem::replace(&mut self.cut, ends);
-                ends && !was_cut
+async fn ask_health(connection: &mut Option<HttpConnection>, address: &str) -> Health {
+    match ask(connection, address).await {
+        Ok(LeaderAnswer { ready: false, .. }) => Health::Waiting,
+        Ok(LeaderAnswer { leads: true, .. }) => Health::Leads,
+        Ok(_) => Health::Serves,
+        Err(error) => {
+            *connection = None;
+            if error.kind() == io::ErrorKind::TimedOut {
+                Health::Silent
+            } else {
+                Health::Down
             }
         }
     }
@@ -214,61 +202,11 @@ impl NotReadyTracker {
 
 async fn ask(connection: &mut Option<HttpConnection>, address: &str) -> io::Result<LeaderAnswer> {
     if connection.is_none() {
-        *connection = Some(HttpConnection::connect(address, PROBE_LIMIT).await?);
+        *connection = Some(HttpConnection::connect(address, CONNECT_LIMIT).await?);
     }
     let Some(open) = connection.as_mut() else {
         return Err(io::ErrorKind::NotConnected.into());
     };
-    let (_, body) = open.get("/leader", PROBE_LIMIT).await?;
+    let (_, body) = open.get("/leader", PATIENCE_MAX).await?;
     serde_json::from_slice(&body).map_err(io::Error::other)
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    /// Returns after which answers the connections to a former leader are reset.
-    fn cuts(answers: &[(Health, bool)]) -> Vec<bool> {
-        let (mut tracker, mut before) = (NotReadyTracker::default(), Health::Leads);
-        answers
-            .iter()
-            .map(|(now, another_serves)| {
-                let ends = tracker.must_reset_connections(before, *now, *another_serves);
-                before = *now;
-                ends
-            })
-            .collect()
-    }
-
-    #[test]
-    fn a_node_that_is_not_ready_is_cut_once_another_serves_even_if_that_takes_an_election() {
-        use Health::Waiting;
-        let at_once = [(Waiting, true), (Waiting, true), (Waiting, true)];
-        assert_eq!(cuts(&at_once), [false, true, false]);
-        // No node serves until the election ends. The reset must then still follow, or clients hang.
-        let after_election = [
-            (Waiting, false),
-            (Waiting, false),
-            (Waiting, false),
-            (Waiting, true),
-            (Waiting, true),
-        ];
-        assert_eq!(cuts(&after_election), [false, false, false, true, false]);
-        // Without a better node, the proxy may have connected clients to this node again.
-        let again = [
-            (Waiting, true),
-            (Waiting, true),
-            (Waiting, false),
-            (Waiting, true),
-        ];
-        assert_eq!(cuts(&again), [false, true, false, true]);
-    }
-
-    #[test]
-    fn a_node_that_goes_down_is_cut_and_one_that_serves_is_not() {
-        use Health::{Down, Leads, Serves, Waiting};
-        let answers = [(Down, false), (Down, true), (Waiting, true), (Serves, true)];
-        assert_eq!(cuts(&answers), [true, false, false, false]);
-        assert_eq!(cuts(&[(Serves, true), (Leads, false)]), [false, false]);
-    }
 }

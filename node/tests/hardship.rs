@@ -1,0 +1,45 @@
+//! Tests whole nodes and the proxy with panics, full disks, bad links, few descriptors and pauses.
+
+#![expect(clippy::unwrap_used, reason = "a test that fails panics")]
+
+#[path = "hardship/in_memory.rs"]
+mod in_memory;
+#[path = "hardship/processes.rs"]
+mod processes;
+
+use std::time::Duration;
+use steadfast_proto::temporal::common::v1::{Payload, Payloads, WorkflowType};
+use steadfast_proto::temporal::taskqueue::v1::TaskQueue;
+use steadfast_proto::temporal::workflowservice::v1::StartWorkflowExecutionRequest;
+use tokio::time::{Instant, sleep};
+
+/// Long enough for a slow machine.
+const PATIENCE: Duration = Duration::from_secs(60);
+
+async fn eventually(what: &str, mut holds: impl AsyncFnMut() -> bool) {
+    let deadline = Instant::now() + PATIENCE;
+    while !holds().await {
+        assert!(Instant::now() < deadline, "not in time: {what}");
+        sleep(Duration::from_millis(50)).await;
+    }
+}
+
+fn start_request(number: u32, input_bytes: usize) -> StartWorkflowExecutionRequest {
+    let input = Payload {
+        data: vec![7; input_bytes].into(),
+        ..Payload::default()
+    };
+    StartWorkflowExecutionRequest {
+        namespace: "default".into(),
+        workflow_id: format!("w{number}"),
+        workflow_type: Some(WorkflowType { name: "wf".into() }),
+        task_queue: Some(TaskQueue {
+            name: "q".into(),
+            ..TaskQueue::default()
+        }),
+        input: Some(Payloads {
+            payloads: vec![input],
+        }),
+        ..Default::default()
+    }
+}

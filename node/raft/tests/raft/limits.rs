@@ -5,7 +5,7 @@ use crate::memory::{Memory, MemoryNode, name};
 use futures::future::join_all;
 use futures::{FutureExt, StreamExt};
 use std::time::Duration;
-use steadfast_raft::{Lane, MAX_PROPOSAL_BYTES, ProposeError, ReadError};
+use steadfast_raft::{Lane, MAX_PROPOSAL_BYTES, ProposeError, ReadError, Timing};
 use tokio::time::timeout;
 
 /// The limit of waiting proposals, and of waiting readers.
@@ -66,6 +66,7 @@ async fn write_and_mark(leader: &MemoryNode) -> u64 {
 /// Returns a cluster whose leader holds its log for a slow snapshot, and the leader's newest mark.
 async fn holding() -> (Memory, u64) {
     let memory = Memory::three(4, |options| {
+        options.timing = Timing::of_heartbeat(Duration::from_millis(500));
         options.keep_entries = 10;
         options.snapshot_rate = 4 << 10;
     })

@@ -49,6 +49,10 @@ pub(super) fn tokens(query: &str) -> Result<Vec<PlacedToken>, QueryError> {
             continue;
         }
         let (token, end) = read_token(query, at, character)?;
+        if end <= at {
+            // An empty token would repeat without end.
+            return Err(syntax_error(at + character.len_utf8(), None));
+        }
         out.push(PlacedToken { token, end });
         at = end;
     }
@@ -78,16 +82,18 @@ fn read_token(query: &str, at: usize, first: char) -> Result<(Token, usize), Que
         let end = at + number_length(rest);
         return Ok((Token::Number(query[at..end].to_owned()), end));
     }
-    if first.is_alphabetic() || matches!(first, '_' | '@' | '$') {
-        let length = rest
-            .find(|next: char| !(next.is_alphanumeric() || matches!(next, '_' | '.' | '$')))
-            .unwrap_or(rest.len());
+    if is_in_word(first) && first != '.' {
+        let length = rest.find(|next| !is_in_word(next)).unwrap_or(rest.len());
         return Ok((Token::Word(rest[..length].to_owned()), at + length));
     }
     match SYMBOLS.iter().find(|symbol| rest.starts_with(**symbol)) {
         Some(symbol) => Ok((Token::Symbol(symbol), at + symbol.len())),
         None => Err(syntax_error(at + first.len_utf8(), None)),
     }
+}
+
+fn is_in_word(character: char) -> bool {
+    character.is_alphanumeric() || matches!(character, '_' | '.' | '$' | '@')
 }
 
 /// Reads a quoted text. Inside the text, a doubled quote or a quote after a backslash stands for

@@ -270,6 +270,35 @@ fn bad_queries_are_refused_with_temporals_texts() {
 }
 
 #[test]
+fn an_address_without_quotes_is_refused_with_a_hint() {
+    let error = listed("WorkflowId = sales@example.com").unwrap_err();
+    assert!(error.0.contains("quote 'sales@example.com'"), "{error}");
+    assert_eq!(listed("WorkflowId = 'sales@example.com'").unwrap(), "");
+}
+
+proptest::proptest! {
+    #![proptest_config(proptest::test_runner::Config {
+        cases: 2_000,
+        rng_seed: proptest::test_runner::RngSeed::Fixed(1),
+        failure_persistence: None,
+        ..Default::default()
+    })]
+
+    #[test]
+    fn each_token_of_random_text_advances(
+        query in "([ -~]|[ @$.'_-]|.|VInt|StartTime| = | AND | IN |1e){0,12}",
+    ) {
+        if let Ok(tokens) = lexer::tokens(&query) {
+            let ends = tokens[..tokens.len() - 1].iter().map(|token| token.end);
+            assert!([0].into_iter().chain(ends).is_sorted_by(|one, two| one < two));
+        }
+        if let Err(error) = listed(&query) {
+            assert!(!error.0.is_empty());
+        }
+    }
+}
+
+#[test]
 fn stored_attributes_are_read_by_type() {
     use super::value::Value;
     use steadfast_proto::temporal::enums::v1::IndexedValueType as T;

@@ -21,6 +21,10 @@ const JOBS_MAX: usize = 16;
 /// The setting that limits the operations per second of a job, and its default.
 const RATE_KEY: &str = "worker.batcherRPS";
 const RATE: f64 = 50.0;
+/// Lower rates count as this one: one operation a day.
+const RATE_MIN: f64 = 1.0 / 86_400.0;
+/// How often a slow job checks whether it was stopped, and whether its rate has changed.
+const RECHECK: Duration = Duration::from_secs(1);
 /// The number of proposals per second. Each proposal has as many operations as the rate needs.
 const ROUNDS_PER_SECOND: f64 = 10.0;
 /// Limits the operations proposed at once, so that users' proposals can come between.
@@ -112,13 +116,33 @@ async fn run_steps(core: &Core, office: &Office, job: &RunRef) -> Result<bool, F
             yield_now().await;
             continue;
         }
-        let wait = f64::from(u32::try_from(found.len()).unwrap_or(u32::MAX)) / rate;
+        let operations = f64::from(u32::try_from(found.len()).unwrap_or(u32::MAX));
         if !steps.operate(&stored, found).await {
             return Ok(false);
         }
-        sleep_until(began + Duration::from_secs_f64(wait)).await;
+        if !targets.is_at_end() {
+            keep_rate(core, job, began, operations).await?;
+        }
     }
     Ok(true)
+}
+
+/// Waits until the rate allows the next operations, or until the job is stopped.
+async fn keep_rate(
+    core: &Core,
+    job: &RunRef,
+    began: Instant,
+    operations: f64,
+) -> Result<(), Fault> {
+    while let Some(stored) = find_open(core, job)? {
+        let until = began + Duration::from_secs_f64(operations / rate(core, &stored));
+        let recheck = Instant::now() + RECHECK;
+        sleep_until(until.min(recheck)).await;
+        if until <= recheck {
+            break;
+        }
+    }
+    Ok(())
 }
 
 fn find_open(core: &Core, job: &RunRef) -> Result<Option<StoredBatchJob>, Fault> {
@@ -130,9 +154,15 @@ fn find_open(core: &Core, job: &RunRef) -> Result<Option<StoredBatchJob>, Fault>
 fn rate(core: &Core, stored: &StoredBatchJob) -> f64 {
     let setting = setting(&core.view(), RATE_KEY).ok().flatten();
     let setting = setting.and_then(|value| value.as_f64());
+    limited_rate(stored.job().request.max_operations_per_second, setting)
+}
+
+/// A rate that is not a positive number counts as not set.
+fn limited_rate(asked: f32, setting: Option<f64>) -> f64 {
     let limit = setting.filter(|rate| *rate > 0.0).unwrap_or(RATE);
-    let asked = f64::from(stored.job().request.max_operations_per_second);
-    if asked > 0.0 { asked.min(limit) } else { limit }
+    let asked = f64::from(asked);
+    let rate = if asked > 0.0 { asked.min(limit) } else { limit };
+    rate.max(RATE_MIN)
 }
 
 /// Proposes the steps of one job.
@@ -225,4 +255,20 @@ enum Proposed {
     Refused,
     /// None was applied. The outcome may be unknown.
     Unavailable,
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn each_stored_rate_gives_a_usable_one() {
+        for unset in [0.0, -1.0, f32::NAN, f32::INFINITY, f32::NEG_INFINITY] {
+            assert_eq!(limited_rate(unset, None), RATE);
+        }
+        assert_eq!(limited_rate(0.5, None), 0.5);
+        assert_eq!(limited_rate(1e-20, None), RATE_MIN);
+        assert_eq!(limited_rate(5.0, Some(1e-300)), RATE_MIN);
+        assert_eq!(limited_rate(0.0, Some(-1.0)), RATE);
+    }
 }

@@ -23,6 +23,7 @@ mod history;
 mod message;
 mod namespace;
 mod operator_service;
+mod page;
 mod quarantine;
 mod route;
 mod scaling;

@@ -1,19 +1,21 @@
 //! The leader's loop for batch jobs. It finds the executions of each job and proposes one mutation for
 //! each of them, at a limited rate.
 
+use crate::readers::{Lane, ReadError};
 use crate::shard::{Class, Core, Office, Unavailable};
-use futures::StreamExt;
 use futures::future::join_all;
 use futures::stream::FuturesUnordered;
+use futures::{FutureExt, StreamExt};
 use std::collections::BTreeSet;
+use std::panic::AssertUnwindSafe;
 use std::time::Duration;
 use steadfast_engine::id::RunRef;
 use steadfast_engine::mutation::{BatchStep, BatchTarget};
 use steadfast_engine::read::batch::{self, StoredBatchJob, Targets};
 use steadfast_engine::read::namespace::setting;
 use steadfast_engine::{Fault, Mutation};
+use steadfast_proto::temporal::workflowservice::v1::start_batch_operation_request::Operation;
 use tokio::sync::Notify;
-use tokio::task::yield_now;
 use tokio::time::{Instant, sleep, sleep_until};
 
 /// Limits the jobs of one namespace that run at once. The engine admits fewer.
@@ -74,24 +76,32 @@ pub(crate) async fn run(core: &Core, office: &Office) {
 /// Runs one job to its end and returns it.
 async fn run_job(core: &Core, office: &Office, job: RunRef) -> RunRef {
     loop {
-        match run_steps(core, office, &job).await {
-            Ok(true) => return job,
+        let steps = AssertUnwindSafe(run_steps(core, office, &job));
+        match steps.catch_unwind().await {
+            Ok(Ok(true)) => return job,
             // The search begins anew after the last operation.
-            Ok(false) => {}
-            Err(fault) => tracing::error!(%fault, job = job.id, "a batch job cannot go on"),
+            Ok(Ok(false)) => {}
+            Err(_) => {
+                core.telemetry.panics.add(1);
+                // The job fails, because it would panic again on each leader.
+                if let Ok(Some(stored)) = find_open(core, &job) {
+                    let job = &job;
+                    Steps { core, office, job }.end(&stored, false).await;
+                }
+            }
+            Ok(Err(fault)) => tracing::error!(%fault, job = job.id, "a batch job cannot go on"),
         }
         sleep(PAUSE).await;
     }
 }
 
 /// Operates on the executions that are left. Returns false if it has left out some of them.
-async fn run_steps(core: &Core, office: &Office, job: &RunRef) -> Result<bool, Fault> {
+async fn run_steps(core: &Core, office: &Office, job: &RunRef) -> Result<bool, ReadError> {
     let Some(stored) = find_open(core, job)? else {
         return Ok(true);
     };
     let steps = Steps { core, office, job };
-    let Ok(mut targets) = Targets::new(&core.view(), &stored)? else {
-        // The query names an attribute that the namespace does not have.
+    let Some(mut targets) = begin_search(core, &stored).await? else {
         steps.end(&stored, false).await;
         return Ok(true);
     };
@@ -99,6 +109,10 @@ async fn run_steps(core: &Core, office: &Office, job: &RunRef) -> Result<bool, F
         steps.count(&stored).await?;
     }
     while let Some(stored) = find_open(core, job)? {
+        if core.is_disk_low() && fills_disk(&stored) {
+            sleep(RECHECK).await;
+            continue;
+        }
         let began = Instant::now();
         let rate = rate(core, &stored);
         let at_once = (rate / ROUNDS_PER_SECOND).ceil().clamp(1.0, OPERATIONS_MAX);
@@ -107,13 +121,14 @@ async fn run_steps(core: &Core, office: &Office, job: &RunRef) -> Result<bool, F
             clippy::cast_sign_loss,
             reason = "it is a small number"
         )]
-        let found = targets.next(&core.view(), &stored, at_once as usize)?;
+        let at_once = at_once as usize;
+        let found;
+        (targets, found) = search(core, &stored, targets, at_once).await?;
         if found.is_empty() {
             if targets.is_at_end() {
                 steps.end(&stored, true).await;
                 return Ok(true);
             }
-            yield_now().await;
             continue;
         }
         let operations = f64::from(u32::try_from(found.len()).unwrap_or(u32::MAX));
@@ -125,6 +140,47 @@ async fn run_steps(core: &Core, office: &Office, job: &RunRef) -> Result<bool, F
         }
     }
     Ok(true)
+}
+
+/// Whether a job adds work. A client's call for the same operation is refused on a low disk.
+fn fills_disk(stored: &StoredBatchJob) -> bool {
+    matches!(
+        stored.job().request.operation,
+        Some(Operation::SignalOperation(_) | Operation::ResetOperation(_))
+    )
+}
+
+/// Returns `None` if the job's query is not possible, for example with an unknown attribute.
+async fn begin_search(core: &Core, stored: &StoredBatchJob) -> Result<Option<Targets>, ReadError> {
+    let (view, own) = (core.view(), stored.clone());
+    let begin = move || Targets::new(&view, &own);
+    let targets = core.readers.slice(Lane::Long, begin).await??;
+    if let Err(error) = &targets {
+        tracing::warn!(
+            job = stored.job().run.id,
+            "a batch job fails: {:.200}",
+            error.0
+        );
+    }
+    Ok(targets.ok())
+}
+
+/// Takes up to `limit` executions. Searches one slice if none is at hand.
+async fn search(
+    core: &Core,
+    stored: &StoredBatchJob,
+    mut targets: Targets,
+    limit: usize,
+) -> Result<(Targets, Vec<BatchTarget>), ReadError> {
+    let (view, stored, has_found) = (core.view(), stored.clone(), targets.has_found());
+    let next = move || {
+        let found = targets.next(&view, &stored, limit)?;
+        Ok((targets, found))
+    };
+    if has_found {
+        return next();
+    }
+    core.readers.slice(Lane::Long, next).await?
 }
 
 /// Waits until the rate allows the next operations, or until the job is stopped.
@@ -174,15 +230,18 @@ struct Steps<'a> {
 
 impl Steps<'_> {
     /// Counts the executions that the job will operate on.
-    async fn count(&self, stored: &StoredBatchJob) -> Result<(), Fault> {
-        let Ok(mut targets) = Targets::new(&self.core.view(), stored)? else {
+    async fn count(&self, stored: &StoredBatchJob) -> Result<(), ReadError> {
+        let Some(mut targets) = begin_search(self.core, stored).await? else {
             return Ok(());
         };
         let mut total = 0;
         while !targets.is_at_end() {
-            let found = targets.next(&self.core.view(), stored, usize::MAX)?;
+            if find_open(self.core, self.job)?.is_none() {
+                return Ok(());
+            }
+            let found;
+            (targets, found) = search(self.core, stored, targets, usize::MAX).await?;
             total += u64::try_from(found.len()).unwrap_or(u64::MAX);
-            yield_now().await;
         }
         self.propose(stored, vec![BatchStep::Count(total)]).await;
         Ok(())

@@ -17,6 +17,7 @@ pub mod node;
 mod open_files;
 mod outbox;
 pub mod queries;
+mod readers;
 pub mod restore;
 pub mod shard;
 pub mod sizes;

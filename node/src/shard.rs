@@ -54,6 +54,7 @@ pub use worker_polls::OpenPoll;
 
 use crate::clock::ClusterTime;
 use crate::entropy::Entropy;
+use crate::readers::Readers;
 use crate::sizes::Sizes;
 use crate::telemetry::Telemetry;
 use crate::updates::Updates;
@@ -106,6 +107,7 @@ pub(crate) struct Core {
     seed: Seed,
     sizes: Sizes,
     may_block: bool,
+    pub(crate) readers: Readers,
     pub(crate) telemetry: Telemetry,
     /// What only a leader has; empty on other nodes. Use [`Core::as_leader`].
     office: ArcSwapOption<Office>,
@@ -163,6 +165,7 @@ impl Shard {
             sizes: parts.sizes,
             may_block: parts.may_block,
             telemetry: Telemetry::new(&watchdog),
+            readers: Readers::new(parts.may_block),
             office: ArcSwapOption::empty(),
             serves: watch::Sender::new(false),
             updates: Updates::default(),
@@ -514,6 +517,10 @@ impl Core {
 
     pub(crate) fn view(&self) -> View {
         View(self.store.view())
+    }
+
+    pub(crate) fn is_disk_low(&self) -> bool {
+        self.disk_low.load(Ordering::Relaxed)
     }
 
     /// Waits up to two seconds until this node leads and serves.

@@ -5,23 +5,32 @@ use crate::shard::{Class, Core, Office, Unavailable};
 use futures::future::join_all;
 use parking_lot::{Mutex, MutexGuard};
 use std::collections::BTreeSet;
+use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 use steadfast_engine::id::RunRef;
+use steadfast_engine::read::{namespace, schedule};
+use steadfast_engine::rules::Rule;
+use steadfast_engine::tables::DueKind;
 use steadfast_engine::tables::keys::{due_prefix, due_time, prefix_end};
-use steadfast_engine::{Fault, Key, Mutation, Tables, Timestamp};
+use steadfast_engine::{Fault, Key, Mutation, Record, Tables, Timestamp};
 use steadfast_planted::{Bug, planted};
 use tokio::sync::Notify;
 use tokio::time::sleep;
 
 /// Limits the due items proposed at once, so that users' proposals can come between.
 const FIRED_MAX: usize = 256;
+/// Limits the schedules with backfills among them. Each can spend the whole budget of a mutation.
+const BACKFILLS_MAX: usize = 4;
 /// Limits the sleep of the loop.
 const SLEEP_MAX: Duration = Duration::from_secs(60);
 /// The pause after proposals of which none succeeded.
 const PAUSE: Duration = Duration::from_millis(100);
 /// Limits the runs in [`State::deletions`]. The loop finds all other deletions by their due items.
 const DELETIONS_MAX: usize = 10_000;
+
+/// An item of the index of due times.
+type Item = (Key, Arc<Record>);
 
 /// Wakes the loop when an item becomes due earlier than the loop expects.
 #[derive(Debug, Default)]
@@ -112,17 +121,17 @@ pub(crate) async fn run(core: &Core, office: &Office) {
         let deletions = std::mem::take(&mut alarm.lock().deletions);
         let next = due
             .iter()
-            .find_map(|key| due_time(key).filter(|at| *at > now));
-        let fires: Vec<Key> = due
+            .find_map(|(key, _)| due_time(key).filter(|at| *at > now));
+        let fires: Vec<Item> = due
             .into_iter()
-            .filter(|key| due_time(key).is_some_and(|at| at <= now))
-            .filter(|key| forgets.is_none_or(|before| due_time(key) >= Some(before)))
+            .filter(|(key, _)| due_time(key).is_some_and(|at| at <= now))
+            .filter(|(key, _)| forgets.is_none_or(|before| due_time(key) >= Some(before)))
             .collect();
         if fires.is_empty() && deletions.is_empty() {
             alarm.wait(now, next).await;
             continue;
         }
-        if let Some(earliest) = fires.first().and_then(|key| due_time(key)) {
+        if let Some(earliest) = fires.first().and_then(|(key, _)| due_time(key)) {
             let micros = now.since(earliest).0.cast_unsigned() / 1_000;
             core.telemetry
                 .due_lag_micros
@@ -132,7 +141,7 @@ pub(crate) async fn run(core: &Core, office: &Office) {
             .into_iter()
             .take(FIRED_MAX)
             .map(Mutation::DeleteSlice);
-        let mutations = fires.into_iter().map(Mutation::FireDue).chain(deletions);
+        let mutations = firings(core, fires).into_iter().chain(deletions);
         if !propose(core, office, mutations).await {
             sleep(PAUSE).await;
         }
@@ -140,19 +149,38 @@ pub(crate) async fn run(core: &Core, office: &Office) {
 }
 
 /// Returns the earliest items, in order. If no item is due, returns only the first.
-fn read_due_items(core: &Core, now: Timestamp) -> Result<Vec<Key>, Fault> {
+fn read_due_items(core: &Core, now: Timestamp) -> Result<Vec<Item>, Fault> {
     let (view, prefix) = (core.view(), due_prefix());
-    let found = view.scan(&prefix, &prefix_end(&prefix), 1, false)?;
-    let first: Vec<Key> = found.into_iter().map(|(key, _)| key).collect();
+    let first = view.scan(&prefix, &prefix_end(&prefix), 1, false)?;
     if first
         .first()
-        .and_then(|key| due_time(key))
+        .and_then(|(key, _)| due_time(key))
         .is_none_or(|at| at > now)
     {
         return Ok(first);
     }
-    let found = view.scan(&prefix, &prefix_end(&prefix), FIRED_MAX, false)?;
-    Ok(found.into_iter().map(|(key, _)| key).collect())
+    view.scan(&prefix, &prefix_end(&prefix), FIRED_MAX, false)
+}
+
+/// Returns the mutations that fire due items. An item without one stays due for the next round.
+/// A record that cannot be read here is reported when its mutation is applied.
+fn firings(core: &Core, items: Vec<Item>) -> Vec<Mutation> {
+    let view = core.view();
+    let saves_room = core.is_disk_low()
+        && namespace::meta(&view).is_ok_and(|meta| meta.follows(Rule::SchedulesWaitForRoom));
+    let mut backfills = 0;
+    let firing = |(key, record): Item| match schedule::due_item(&record) {
+        Some(_) if saves_room => Some(Mutation::FireScheduleOnLowDisk(key)),
+        Some(due)
+            if due.kind == DueKind::Schedule
+                && schedule::has_backfills(&view, &due.run).unwrap_or(false) =>
+        {
+            backfills += 1;
+            (backfills <= BACKFILLS_MAX).then_some(Mutation::FireDue(key))
+        }
+        Some(_) | None => Some(Mutation::FireDue(key)),
+    };
+    items.into_iter().filter_map(firing).collect()
 }
 
 /// Proposes all mutations. Returns false when none succeeded.

@@ -7,8 +7,9 @@ mod options;
 
 use options::options;
 use std::path::Path;
+use std::sync::Arc;
 use std::time::Duration;
-use steadfast::node::Node;
+use steadfast::node::{Environment, Node, NodeOptions};
 use steadfast_engine::time::Span;
 use steadfast_proto::temporal::common::v1::WorkflowType;
 use steadfast_proto::temporal::enums::v1::ScheduleOverlapPolicy;
@@ -18,12 +19,15 @@ use steadfast_proto::temporal::taskqueue::v1::TaskQueue;
 use steadfast_proto::temporal::workflow::v1::NewWorkflowExecutionInfo;
 use steadfast_proto::temporal::workflowservice::v1 as wire;
 use steadfast_proto::temporal::workflowservice::v1::workflow_service_client::WorkflowServiceClient;
+use steadfast_storage::disk::SimulatedDisk;
 use tonic::Code;
 use tonic::transport::Channel;
 
 type Client = WorkflowServiceClient<Channel>;
 
 const ID: &str = "every-second";
+/// The last second of a backfill that outlasts each test.
+const BACKFILL_END: i64 = 1_000_000_000;
 /// Long enough for a slow machine.
 const PATIENCE: Duration = Duration::from_secs(60);
 
@@ -145,6 +149,49 @@ async fn a_schedule_misses_no_time_while_its_node_restarts() {
         (gone.code(), gone.message()),
         (Code::NotFound, "schedule not found")
     );
+    drop(client);
+    node.stop().await;
+}
+
+/// Waits until the last two actions are both of the backfill, or both regular.
+async fn wait_for_backfill(client: &mut Client, runs: bool) {
+    let reached = async {
+        loop {
+            let info = describe(client).await.unwrap().info.unwrap();
+            let last = info.recent_actions.iter().rev().take(2);
+            let times = last.map(|action| action.schedule_time.unwrap().seconds);
+            if times.filter(|at| (*at <= BACKFILL_END) == runs).count() == 2 {
+                return;
+            }
+            tokio::time::sleep(Duration::from_millis(50)).await;
+        }
+    };
+    tokio::time::timeout(PATIENCE, reached).await.unwrap();
+}
+
+#[tokio::test]
+async fn a_backfill_waits_while_the_disk_is_low() {
+    let disk = Arc::new(SimulatedDisk::new());
+    let mut environment = Environment::embedded(Environment::real().unwrap().clock).unwrap();
+    environment.disk = disk.clone();
+    let node = Node::start_with(NodeOptions::embedded(), environment)
+        .await
+        .unwrap();
+    let address = format!("http://{}", node.addresses().grpc);
+    let mut client = Client::connect(address).await.unwrap();
+    let mut create = every_second();
+    let at = |seconds| Some(prost_types::Timestamp { seconds, nanos: 0 });
+    let patch = create.initial_patch.get_or_insert_default();
+    patch.backfill_request.push(schedule::BackfillRequest {
+        start_time: at(0),
+        end_time: at(BACKFILL_END),
+        overlap_policy: 0,
+    });
+    client.create_schedule(create).await.unwrap();
+    disk.leave_free(400 << 20);
+    wait_for_backfill(&mut client, false).await;
+    disk.leave_free(100 << 30);
+    wait_for_backfill(&mut client, true).await;
     drop(client);
     node.stop().await;
 }

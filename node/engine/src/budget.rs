@@ -8,6 +8,8 @@ pub const MUTATION_STEPS: u64 = 100_000;
 /// Limits work that cannot continue later, such as the commands of a workflow task or a reset. A
 /// mutation that needs more is refused.
 pub const MUTATION_STEPS_MAX: u64 = 8_000_000;
+/// The steps of one slice of a read: a few milliseconds.
+pub const SLICE_STEPS: u64 = 20_000;
 /// The key of the dynamic configuration that makes the budget smaller than [`MUTATION_STEPS`].
 pub const BUDGET_KEY: &str = "history.mutationBudget";
 

@@ -10,6 +10,8 @@ const DAY: i64 = 86_400;
 /// Limits the search for the next tick, in days. Temporal, too, looks only five years ahead, although a
 /// rare date such as 29 February on a certain weekday may come later.
 const SEARCH_MAX_DAYS: i64 = 5 * 366;
+/// Limits a schedule, in bytes. Each run parses it. A list of all values of all fields has 400.
+const BYTES_MAX: usize = 4_096;
 
 /// A parsed schedule.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -130,6 +132,8 @@ pub enum CronError {
     /// The schedule never ticks.
     #[error("invalid CronSchedule, no time can be found to satisfy the schedule")]
     Never,
+    #[error("invalid CronSchedule, it exceeds {BYTES_MAX} bytes")]
+    TooLong,
 }
 
 impl Cron {
@@ -198,6 +202,17 @@ impl Cron {
         let wait = tick.since(closed);
         Some(Span((wait.0 + NANOS - 1) / NANOS * NANOS))
     }
+}
+
+/// Checks the length of a new schedule. Stored ones can be longer.
+///
+/// # Errors
+/// [`CronError::TooLong`]
+pub fn check_length(text: &str) -> Result<(), CronError> {
+    if text.len() > BYTES_MAX {
+        return Err(CronError::TooLong);
+    }
+    Ok(())
 }
 
 /// Reads a schedule and checks that it ticks at all.

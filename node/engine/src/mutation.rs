@@ -19,6 +19,7 @@ pub(crate) mod deliver_message;
 pub(crate) mod execute_multi_operation;
 pub(crate) mod fail_lost_workflow_task;
 pub(crate) mod fire_due;
+mod fire_schedule_on_low_disk;
 pub(crate) mod handler;
 mod id_policy;
 mod new_run;
@@ -314,6 +315,8 @@ pub enum Mutation {
     },
     /// Ends the quarantine of a run.
     ReleaseRun(RunRef),
+    /// As [`Mutation::FireDue`] for an item of a schedule, but backfills and catching up wait.
+    FireScheduleOnLowDisk(Key),
 }
 
 /// One step of a batch job.

@@ -96,6 +96,14 @@ rules! {
         "Any number of timers fire, and a child finds its parent after any number of resets. Lost timers are repaired.";
     QuarantineRelease 3
         "Quarantined executions are listed, keep their messages, and can be released.";
+    ScheduleBudget 3
+        "A schedule that has spent the budget of a mutation continues in a later one.";
+    SchedulesRefuseAtLimits 3
+        "A schedule refuses a trigger, a backfill or an update that would lose actions.";
+    SchedulesWaitForRoom 3
+        "Backfills and catching up wait while the disk is nearly full.";
+    CronLength 3
+        "The cron schedule of a child workflow has a length limit.";
 }
 
 impl Meta {

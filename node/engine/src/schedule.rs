@@ -2,36 +2,54 @@
 //!
 //! A schedule has one item in the index of due times. The mutation that fires the item also starts
 //! the workflows, so each action is taken once, whichever node leads. One mutation takes a limited
-//! number of actions. If more actions are due, the item is due again at once. The end of a workflow
-//! adds another item, so that waiting actions can start.
+//! number of actions, within its budget. If more actions are due, the item is due again at once. The
+//! end of a workflow adds another item, so that waiting actions can start.
 
 mod definition;
 mod due_times;
 mod ended;
 mod overlap;
 mod patch;
+mod repair;
 pub mod spec;
 mod start;
+#[cfg(test)]
+mod tests;
+mod times;
 
 pub(crate) use definition::Definition;
-pub(crate) use due_times::{Times, next_times};
+pub use definition::check_spec;
+pub use patch::{BACKFILLS_MAX, backfills_fit};
+pub(crate) use repair::repair;
+pub(crate) use times::Times;
 
 use crate::execution::{namespace_by_number, namespace_of};
 use crate::id::{ExecutionKind, QueueKey, RunRef, TaskKind};
 use crate::quarantine;
 use crate::read::schedule::{ALREADY_COMPLETED, StoredSchedule, open_schedule, resolve_schedule};
 use crate::reply::{Fault, Refusal, Stop};
+use crate::rules::Rule;
 use crate::tables::{
     Due, DueKind, Record, Run, Schedule, ScheduleProgress, Tables, VisibilityRow, WriteSet, keys,
 };
 use crate::time::{Span, Timestamp};
-use steadfast_proto::temporal::enums::v1::WorkflowExecutionStatus;
+use steadfast_proto::temporal::enums::v1::{
+    ResourceExhaustedCause, ResourceExhaustedScope, WorkflowExecutionStatus,
+};
 
 /// A schedule that has nothing left to do is removed this long after its last change or action, as
 /// in Temporal.
 const IDLE_RETENTION: Span = Span::seconds(7 * 24 * 3600);
 /// Limits the request ids that a schedule remembers. Clients repeat a request within seconds.
 const REQUEST_IDS_MAX: usize = 50;
+
+/// What the leader knew about its disk when it proposed a mutation.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Disk {
+    HasRoom,
+    /// Backfills and catching up wait.
+    Low,
+}
 
 /// An open schedule, loaded for a change.
 #[derive(Debug)]
@@ -41,14 +59,16 @@ pub(crate) struct OpenSchedule<'set, 'tables> {
     pub(crate) progress: Box<ScheduleProgress>,
     /// Whether `schedule` has changed and must be written.
     is_redefined: bool,
+    disk: Disk,
 }
 
 /// Fires a due item of a schedule. Items of closed schedules are dropped.
-pub(crate) fn fire(set: &mut WriteSet<'_>, due: Due) -> Result<(), Fault> {
+pub(crate) fn fire(set: &mut WriteSet<'_>, due: Due, disk: Disk) -> Result<(), Fault> {
     let Some(stored) = open_schedule(&*set, &due.run)? else {
         return Ok(());
     };
     let mut schedule = OpenSchedule::new(set, &stored);
+    schedule.disk = disk;
     if !schedule.schedule.quarantined.is_empty() {
         return Ok(());
     }
@@ -65,14 +85,6 @@ pub(crate) fn fire(set: &mut WriteSet<'_>, due: Due) -> Result<(), Fault> {
         schedule.progress.due_at = None;
     }
     schedule.advance()
-}
-
-/// Gives a schedule its due item again.
-pub(crate) fn repair(set: &mut WriteSet<'_>, run: &RunRef) -> Result<(), Fault> {
-    if let Some(at) = open_schedule(&*set, run)?.and_then(|stored| stored.progress().due_at) {
-        set.add_due(at, run.clone(), DueKind::Schedule);
-    }
-    Ok(())
 }
 
 /// Deletes all records of a schedule. Its workflows go on.
@@ -125,6 +137,7 @@ impl<'set, 'tables> OpenSchedule<'set, 'tables> {
             schedule: Box::new(stored.schedule().clone()),
             progress: Box::new(stored.progress().clone()),
             is_redefined: false,
+            disk: Disk::HasRoom,
         }
     }
 
@@ -139,6 +152,7 @@ impl<'set, 'tables> OpenSchedule<'set, 'tables> {
             schedule: Box::new(schedule),
             progress: Box::new(progress),
             is_redefined: true,
+            disk: Disk::HasRoom,
         }
     }
 
@@ -195,16 +209,27 @@ impl<'set, 'tables> OpenSchedule<'set, 'tables> {
     }
 
     /// Replaces the definition. First takes the times that are already due by the old definition.
-    pub(crate) fn redefine(&mut self, definition: Definition) -> Result<(), Fault> {
-        if self.progress.conflict_token > 0 {
+    ///
+    /// # Errors
+    /// Refused when another spec would lose times that are due.
+    pub(crate) fn redefine(&mut self, definition: Definition) -> Result<(), Stop> {
+        let is_behind = self.progress.conflict_token > 0 && {
             let times = self.times()?;
-            self.take_due_times(&times);
+            self.take_due_times(&times).is_some() && self.has_due_time(&times)
+        };
+        let keeps_times =
+            self.set.follows(Rule::SchedulesRefuseAtLimits) && !definition.state.paused;
+        if !(is_behind && keeps_times) {
+            self.progress.taken_until = self.set.now;
+        } else if definition.spec != self.schedule.spec {
+            let text = "the schedule is catching up; change its spec later, or pause it to skip \
+                        the missed times";
+            return Err(busy(text.to_owned()).into());
         }
         self.schedule.spec = definition.spec;
         self.schedule.action = definition.action;
         self.schedule.policies = definition.policies;
         self.progress.state = definition.state;
-        self.progress.taken_until = self.set.now;
         self.progress.conflict_token += 1;
         self.is_redefined = true;
         Ok(())
@@ -214,6 +239,12 @@ impl<'set, 'tables> OpenSchedule<'set, 'tables> {
         let namespace = namespace_by_number(self.set, self.schedule.run.namespace)?;
         let zone_data = self.set.zone_data();
         Ok(Times::new(&self.schedule, &namespace, zone_data))
+    }
+
+    /// Whether a loop that has done this many pieces of its work leaves the rest to a later
+    /// mutation.
+    fn must_stop_after(&self, pieces: usize) -> bool {
+        pieces > 0 && self.set.must_pause()
     }
 
     /// Whether the schedule acts when its time comes.
@@ -228,18 +259,15 @@ impl<'set, 'tables> OpenSchedule<'set, 'tables> {
     /// [`IDLE_RETENTION`].
     pub(crate) fn advance(mut self) -> Result<(), Fault> {
         let times = self.times()?;
-        let has_more_times = self.take_due_times(&times);
-        let has_more = self.take_backfills(&times) || has_more_times;
-        self.start_buffered(has_more_times)?;
         let now = self.set.now;
-        let next = if has_more || self.has_ready_start() {
+        let more_times = self.take_due_times(&times);
+        let more_backfills = self.take_backfills(&times);
+        self.start_buffered(more_times == Some(now))?;
+        let next = if more_backfills == Some(now) || self.has_ready_start() {
             Some(now)
-        } else if self.acts_by_itself() {
-            times
-                .next(self.progress.taken_until)
-                .map(|time| time.actual)
         } else {
-            None
+            let next_time = more_times.or_else(|| self.next_time(&times));
+            next_time.into_iter().chain(more_backfills).min()
         };
         if next.is_some() || !self.is_idle() {
             self.write(next);
@@ -275,6 +303,7 @@ impl<'set, 'tables> OpenSchedule<'set, 'tables> {
             schedule,
             mut progress,
             is_redefined,
+            ..
         } = self;
         let run = schedule.run.clone();
         if let Some(before) = progress.due_at {
@@ -322,6 +351,15 @@ impl<'set, 'tables> OpenSchedule<'set, 'tables> {
         let retention = namespace_by_number(set, run.namespace)?.retention;
         set.add_due(now.after(retention), run, DueKind::Retention);
         Ok(())
+    }
+}
+
+/// Refuses a request until the schedule has done more of its work.
+fn busy(message: String) -> Refusal {
+    Refusal::ResourceExhausted {
+        cause: ResourceExhaustedCause::BusyWorkflow.into(),
+        scope: ResourceExhaustedScope::Namespace.into(),
+        message,
     }
 }
 

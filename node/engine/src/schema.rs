@@ -145,6 +145,7 @@ pub(crate) trait RequestEdit {
             | Mutation::ClaimQueuedTask { .. }
             | Mutation::ReturnTask(_)
             | Mutation::FireDue(_)
+            | Mutation::FireScheduleOnLowDisk(_)
             | Mutation::DeliverMessage(_)
             | Mutation::ResetStickyTaskQueue(_)
             | Mutation::ShutdownWorker { .. }

@@ -7,6 +7,7 @@ use crate::shard::Class;
 use steadfast_engine::Mutation;
 use steadfast_engine::read::batch;
 use steadfast_engine::read::target::workflow_not_found;
+use steadfast_engine::read::visibility::Statement;
 use steadfast_engine::rules::Rule;
 use steadfast_proto::temporal::workflowservice::v1 as wire;
 use tonic::{Request, Status};
@@ -22,6 +23,10 @@ pub(crate) async fn start_batch_operation(
     api.namespace(&request.namespace, RequiredState::Open)
         .await?;
     validate::start_batch_operation(&request, &api.limits()?)?;
+    let readers = api.shard.readers();
+    readers
+        .parse(&request.visibility_query, check_query)
+        .await??;
     require_rule(api, Rule::BatchJobs)?;
     let mutation = Mutation::StartBatchOperation(request.into());
     api.propose_without_reply(Class::Fills, mutation).await?;
@@ -62,6 +67,14 @@ pub(crate) async fn describe_batch_operation(
         .map_err(|fault| convert_fault(&fault))?;
     let stored = found.ok_or_else(|| convert_refusal(workflow_not_found(&request.job_id)))?;
     Ok(stored.describe())
+}
+
+fn check_query(query: &str) -> Result<(), Status> {
+    Statement::parse(query).map(drop).map_err(|error| {
+        // Here, Temporal's text lacks these words.
+        let text = error.0.replacen("malformed SQL query: ", "", 1);
+        invalid(format!("invalid visibility query: {text}"))
+    })
 }
 
 fn job_id(job_id: &str) -> Result<(), Status> {

@@ -1,12 +1,11 @@
 //! Counts executions.
 
-use super::status::convert_fault;
 use super::visibility::filter;
 use super::{Api, RequiredState};
-use crate::shard::View;
+use crate::readers::Lane;
 use std::collections::BTreeMap;
-use steadfast_engine::id::{ExecutionKind, NamespaceNumber};
-use steadfast_engine::read::visibility::{self, Filter, SLICE_ROWS, Total};
+use steadfast_engine::id::ExecutionKind;
+use steadfast_engine::read::visibility::{self, Scan, Total};
 use steadfast_proto::temporal::workflowservice::v1 as wire;
 use tonic::{Request, Status};
 
@@ -72,22 +71,38 @@ async fn count(
     query: &str,
 ) -> Result<Counted, Status> {
     let namespace = api.namespace(namespace, RequiredState::Open).await?;
-    let mut filter = filter(kind, &namespace, query)?;
+    let mut filter = filter(api, kind, &namespace, query).await?;
+    let group_by = filter.group_by.clone();
     let (view, number) = (api.read().await?, namespace.number);
-    let to_status = |fault| convert_fault(&fault);
+    let (readers, lane) = (api.shard.readers(), Lane::of(query));
+    let begun = readers.once(lane, move || {
+        let totals = filter.totals(&view, kind, number)?;
+        filter.skip_divisions(&view, kind, number)?;
+        Ok((totals, Scan::new(filter, kind, number, None), view))
+    });
+    let (totals, mut scan, view) = begun.await?;
     let mut by_status = ByStatus::default();
-    if let Some(totals) = filter.totals(&view, kind, number).map_err(to_status)? {
+    if let Some(totals) = totals {
         for total in totals {
             by_status.add(total);
         }
     } else {
-        let skipped = filter.skip_divisions(&view, kind, number);
-        skipped.map_err(to_status)?;
-        count_rows(&view, kind, number, &filter, &mut by_status).await?;
+        let read = readers.run(lane, by_status, move |by_status, budget| {
+            scan.advance(&view, budget, |candidate| {
+                by_status.add(Total {
+                    status: candidate.row().status,
+                    status_name: candidate.status_name(),
+                    count: 1,
+                });
+                Ok(())
+            })?;
+            Ok(scan.is_at_end())
+        });
+        by_status = read.await?;
     }
     let by_status = by_status.0;
     let count = by_status.values().map(|(_, count)| count).sum();
-    let groups = match &filter.group_by {
+    let groups = match group_by {
         Some(attribute) if attribute.is_status() => by_status.into_values().collect(),
         // Only system workflows have a `TemporalNamespaceDivision`, and there are none.
         Some(_) if count > 0 => vec![("", count)],
@@ -105,38 +120,5 @@ impl ByStatus {
         let group = self.0.entry(total.status);
         let group = group.or_insert((total.status_name, 0));
         group.1 += i64::try_from(total.count).unwrap_or(i64::MAX);
-    }
-}
-
-/// Counts the matching rows of a list.
-async fn count_rows(
-    view: &View,
-    kind: ExecutionKind,
-    namespace: NamespaceNumber,
-    filter: &Filter,
-    by_status: &mut ByStatus,
-) -> Result<(), Status> {
-    let to_status = |fault| convert_fault(&fault);
-    let mut after = None;
-    loop {
-        after = {
-            let slice = filter
-                .slice(view, kind, namespace, after.as_ref(), SLICE_ROWS)
-                .map_err(to_status)?;
-            for candidate in &slice.rows {
-                if filter.matches(candidate).map_err(to_status)? {
-                    by_status.add(Total {
-                        status: candidate.row().status,
-                        status_name: candidate.status_name(),
-                        count: 1,
-                    });
-                }
-            }
-            slice.searched
-        };
-        if after.is_none() {
-            return Ok(());
-        }
-        tokio::task::yield_now().await;
     }
 }

@@ -1,8 +1,10 @@
 //! The RPCs for namespaces.
 
+use super::page::Entries;
 use super::status::{convert_fault, invalid, namespace_not_found};
 use super::token;
 use super::{Api, RequiredState};
+use crate::readers::Lane;
 use crate::shard::Class;
 use prost::Message;
 use steadfast_engine::id::NamespaceNumber;
@@ -23,6 +25,8 @@ const SYSTEM_NAMESPACE: &str = "temporal-system";
 /// Namespaces on a page, by default and at most.
 const PAGE_DEFAULT: usize = 100;
 const PAGE_MAX: usize = 1_000;
+/// The steps in which a small namespace is read and described.
+const NAMESPACE_STEPS: u64 = 50;
 /// `limit.blobSize.error` for a whole completion, as Temporal reports it.
 const COMPLETION_BYTES_MAX: i64 = 40 * 1024 * 1024;
 
@@ -93,37 +97,33 @@ pub(crate) async fn list_namespaces(
         .ok()
         .filter(|size| *size > 0)
         .map_or(PAGE_DEFAULT, |size| size.min(PAGE_MAX));
-    let mut after = token::read_namespaces(&request.next_page_token)?.unwrap_or(NamespaceNumber(0));
+    let after = token::read_namespaces(&request.next_page_token)?.unwrap_or(NamespaceNumber(0));
     let include_deleted = request
         .namespace_filter
         .is_some_and(|filter| filter.include_deleted);
     let view = api.read().await?;
-    let mut namespaces = Vec::new();
-    loop {
-        let slice =
-            namespace::page(&view, after, PAGE_MAX).map_err(|fault| convert_fault(&fault))?;
-        let ends = slice.len() < PAGE_MAX;
-        for found in &slice {
-            if found.state == i32::from(NamespaceState::Deleted) && !include_deleted {
-                continue;
+    let (readers, empty) = (api.shard.readers(), (Entries::new(size), after));
+    let read = readers.run(Lane::Short, empty, move |(entries, after), budget| {
+        let Some(found) = namespace::page(&view, *after, 1)?.pop() else {
+            return Ok(true);
+        };
+        budget.spend(NAMESPACE_STEPS + found.data.len() as u64);
+        if include_deleted || found.state != i32::from(NamespaceState::Deleted) {
+            let entry = description(&view, &found, &limits);
+            let bytes = entry.as_ref().map_or(0, Message::encoded_len);
+            if !entries.add(entry, bytes) {
+                return Ok(true);
             }
-            if namespaces.len() == size {
-                return Ok(wire::ListNamespacesResponse {
-                    namespaces,
-                    next_page_token: token::namespaces(after),
-                });
-            }
-            namespaces.push(description(&view, found, &limits)?);
-            after = found.number;
         }
-        if ends {
-            return Ok(wire::ListNamespacesResponse {
-                namespaces,
-                next_page_token: bytes::Bytes::new(),
-            });
-        }
-        after = slice.last().map_or(after, |last| last.number);
-    }
+        *after = found.number;
+        Ok(false)
+    });
+    let (entries, after) = read.await?;
+    let token = entries.has_more.then(|| token::namespaces(after));
+    Ok(wire::ListNamespacesResponse {
+        namespaces: entries.taken.into_iter().collect::<Result<_, _>>()?,
+        next_page_token: token.unwrap_or_default(),
+    })
 }
 
 /// Updates a namespace, and reads the answer after the change.

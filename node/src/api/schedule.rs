@@ -3,14 +3,22 @@
 use super::activity_execution::require_rule;
 use super::status::{convert_fault, convert_refusal, invalid};
 use super::{Api, RequiredState, validate};
+use crate::readers::Lane;
 use crate::shard::{Class, View};
+use steadfast_engine::budget::Budget;
 use steadfast_engine::read::schedule::{
-    self, ALREADY_COMPLETED, NOT_FOUND, StoredSchedule, conflict_token, resolve_schedule,
+    self, ALREADY_COMPLETED, MatchingTimes, NOT_FOUND, StoredSchedule, conflict_token,
+    resolve_schedule,
 };
 use steadfast_engine::rules::Rule;
+use steadfast_engine::schedule::backfills_fit;
 use steadfast_engine::{Mutation, Reply, Timestamp};
+use steadfast_proto::temporal::schedule::v1::{SchedulePatch, ScheduleSpec};
 use steadfast_proto::temporal::workflowservice::v1 as wire;
 use tonic::{Request, Status};
+
+/// Limits the searches of a backfill's first mutation under rules without a budget: about a second.
+const OLDER_BACKFILL_STEPS: u64 = 16_000_000;
 
 pub(crate) async fn create_schedule(
     api: &Api,
@@ -21,6 +29,13 @@ pub(crate) async fn create_schedule(
         .await?;
     validate::create_schedule(&request, &api.limits()?)?;
     require_rule(api, Rule::Schedules)?;
+    if let Some(patch) = needs_trial(api, request.initial_patch.as_ref()) {
+        let spec = request
+            .schedule
+            .as_ref()
+            .and_then(|given| given.spec.clone());
+        try_backfills(api, spec.unwrap_or_default(), patch).await?;
+    }
     let mutation = Mutation::CreateSchedule(request.into());
     match api.propose(Class::Fills, mutation).await? {
         Reply::ScheduleCreated {
@@ -30,6 +45,32 @@ pub(crate) async fn create_schedule(
         }),
         other => Err(Api::unexpected_reply(&other)),
     }
+}
+
+/// Returns a patch if it has backfills, and the rules in force have no budget for them.
+fn needs_trial(api: &Api, patch: Option<&SchedulePatch>) -> Option<SchedulePatch> {
+    let patch = patch.filter(|patch| !patch.backfill_request.is_empty())?;
+    require_rule(api, Rule::ScheduleBudget)
+        .is_err()
+        .then(|| patch.clone())
+}
+
+/// Refuses backfills whose searches would stall the cluster.
+async fn try_backfills(api: &Api, spec: ScheduleSpec, patch: SchedulePatch) -> Result<(), Status> {
+    let fits = move || {
+        Ok(backfills_fit(
+            &spec,
+            &patch,
+            &Budget::new(OLDER_BACKFILL_STEPS),
+        ))
+    };
+    if api.shard.readers().once(Lane::Long, fits).await? {
+        return Ok(());
+    }
+    Err(Status::failed_precondition(
+        "the backfill has too many excluded times for engine version 2; use shorter ranges, or run \
+         `steadfast cluster raise-engine-version`",
+    ))
 }
 
 /// Returns the schedule that a call names, and a view of the newest state.
@@ -56,7 +97,8 @@ pub(crate) async fn describe_schedule(
     let (namespace, schedule_id) = (&request.namespace, &request.schedule_id);
     let (view, stored) = find(api, namespace, schedule_id, NOT_FOUND).await?;
     let now = api.shard.known_time();
-    schedule::describe(&view, &stored, now).map_err(|fault| convert_fault(&fault))
+    let read = move || schedule::describe(&view, &stored, now);
+    Ok(api.shard.readers().once(Lane::Short, read).await?)
 }
 
 pub(crate) async fn update_schedule(
@@ -82,6 +124,11 @@ pub(crate) async fn patch_schedule(
         .await?;
     validate::patch_schedule(&request, &api.limits()?)?;
     require_rule(api, Rule::Schedules)?;
+    if let Some(patch) = needs_trial(api, request.patch.as_ref()) {
+        let (namespace, schedule_id) = (&request.namespace, &request.schedule_id);
+        let (_, stored) = find(api, namespace, schedule_id, ALREADY_COMPLETED).await?;
+        try_backfills(api, stored.schedule().spec.0.clone(), patch).await?;
+    }
     let mutation = Mutation::PatchSchedule(request.into());
     api.propose_without_reply(Class::Fills, mutation).await?;
     Ok(wire::PatchScheduleResponse {})
@@ -112,9 +159,14 @@ pub(crate) async fn list_schedule_matching_times(
         return Err(invalid("missing start or end time"));
     };
     let (after, until) = (Timestamp::from_proto(after), Timestamp::from_proto(until));
-    let times = schedule::matching_times(&view, &stored, after, until)
-        .map_err(|fault| convert_fault(&fault))?;
+    let readers = api.shard.readers();
+    let begin = move || MatchingTimes::new(&view, &stored, after, until);
+    let search = readers.once(Lane::Short, begin).await?;
+    let read = readers.run(Lane::Short, search, |search, budget| {
+        search.advance(budget);
+        Ok(search.is_at_end())
+    });
     Ok(wire::ListScheduleMatchingTimesResponse {
-        start_time: times.into_iter().map(Timestamp::to_proto).collect(),
+        start_time: read.await?.into_times(),
     })
 }

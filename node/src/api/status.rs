@@ -2,6 +2,7 @@
 
 mod fit;
 
+use crate::readers::ReadError;
 use crate::shard::Unavailable;
 use bytes::Bytes;
 use prost::{Message, Name};
@@ -111,6 +112,18 @@ pub(crate) fn convert_unavailable(unavailable: Unavailable) -> Status {
 pub(crate) fn convert_fault(fault: &Fault) -> Status {
     tracing::error!(%fault, "a read failed");
     Status::unavailable("the node's storage failed")
+}
+
+impl From<ReadError> for Status {
+    fn from(error: ReadError) -> Self {
+        match error {
+            ReadError::Full(_) => {
+                exhausted(ResourceExhaustedCause::ConcurrentLimit, error.to_string())
+            }
+            ReadError::Unavailable(unavailable) => convert_unavailable(unavailable),
+            ReadError::Fault(fault) => convert_fault(&fault),
+        }
+    }
 }
 
 /// INVALID_ARGUMENT.

@@ -1,16 +1,19 @@
 //! Listing and counting executions.
 
-use super::status::{convert_fault, invalid};
+use super::page::Entries;
+use super::status::invalid;
 use super::token::{self, ListToken};
 use super::{Api, RequiredState};
+use crate::readers::Lane;
 use bytes::Bytes;
 use prost::Message;
 use std::collections::BTreeMap;
 use std::fmt::Write;
 use steadfast_engine::id::ExecutionKind;
-use steadfast_engine::read::visibility::{self, Candidate, Filter, SLICE_ROWS, Statement};
+use steadfast_engine::read::namespace::StoredNamespace;
+use steadfast_engine::read::visibility::{self, Candidate, Filter, Scan, Statement};
 use steadfast_engine::tables::Namespace;
-use steadfast_engine::{Fault, Timestamp};
+use steadfast_engine::{Fault, Key, Timestamp};
 use steadfast_proto::temporal::activity::v1::ActivityExecutionListInfo;
 use steadfast_proto::temporal::batch::v1::BatchOperationInfo;
 use steadfast_proto::temporal::enums::v1::{IndexedValueType, WorkflowExecutionStatus};
@@ -22,8 +25,6 @@ use tonic::{Request, Status};
 
 /// Limit and default of entries on a page (`frontend.visibilityMaxPageSize`).
 const PAGE_MAX: usize = 1_000;
-/// Limit of entries on a page in bytes. A page must fit the 4 MiB that clients receive by default.
-const PAGE_BYTES_MAX: usize = 7 * 512 * 1024;
 
 /// The parameters of a list. The type of the page's entries names the kind of the executions.
 struct Listing<'request> {
@@ -39,7 +40,7 @@ struct Page<T> {
 }
 
 /// An entry of a list.
-trait Entry: Message + Sized {
+trait Entry: Message + Sized + 'static {
     const KIND: ExecutionKind;
 
     /// Returns the entry of a row; `None` when its run is being deleted.
@@ -301,11 +302,18 @@ pub(crate) async fn list_batch_operations(
     })
 }
 
-pub(super) fn filter(
+pub(super) async fn filter(
+    api: &Api,
     kind: ExecutionKind,
-    namespace: &Namespace,
+    namespace: &StoredNamespace,
     query: &str,
 ) -> Result<Filter, Status> {
+    let namespace = namespace.clone();
+    let parse = move |query: &str| parse_filter(kind, &namespace, query);
+    api.shard.readers().parse(query, parse).await?
+}
+
+fn parse_filter(kind: ExecutionKind, namespace: &Namespace, query: &str) -> Result<Filter, Status> {
     if kind == ExecutionKind::Schedule {
         return Filter::for_schedules(namespace, query).map_err(|error| invalid(error.to_string()));
     }
@@ -321,7 +329,7 @@ async fn list<T: Entry>(api: &Api, listing: Listing<'_>) -> Result<Page<T>, Stat
         page_token,
     } = listing;
     let namespace = api.namespace(namespace, RequiredState::Open).await?;
-    let filter = filter(T::KIND, &namespace, query)?;
+    let filter = filter(api, T::KIND, &namespace, query).await?;
     if filter.group_by.is_some() {
         return Err(invalid(
             "invalid query: operation is not supported: 'GROUP BY' clause",
@@ -331,53 +339,30 @@ async fn list<T: Entry>(api: &Api, listing: Listing<'_>) -> Result<Page<T>, Stat
         .ok()
         .filter(|size| (1..=PAGE_MAX).contains(size))
         .unwrap_or(PAGE_MAX);
-    let mut after = token::read_list(page_token)?.map(|token| token.after);
+    let after = token::read_list(page_token)?.map(|token| token.after);
     let view = api.read().await?;
     let now = api.shard.known_time();
-    let mut page = Page {
-        executions: Vec::new(),
-        next_page_token: Bytes::new(),
-    };
-    let mut bytes = 0;
     // One more entry than the page holds shows that there is another page.
-    let mut limit = wanted + 1;
-    loop {
-        let searched = {
-            let to_status = |fault| convert_fault(&fault);
-            let slice = filter
-                .slice(
-                    &view,
-                    T::KIND,
-                    namespace.number,
-                    after.as_ref(),
-                    limit.min(SLICE_ROWS),
-                )
-                .map_err(to_status)?;
-            for candidate in &slice.rows {
-                if !filter.matches(candidate).map_err(to_status)? {
-                    continue;
+    let mut scan = Scan::new(filter, T::KIND, namespace.number, after).expecting(wanted + 1);
+    let (readers, empty) = (api.shard.readers(), (Entries::new(wanted), Key::new()));
+    let read = readers.run(Lane::of(query), empty, move |(entries, last), budget| {
+        scan.advance(&view, budget, |candidate| {
+            if let Some(entry) = T::of(candidate, now)? {
+                let bytes = entry.encoded_len();
+                if entries.add(entry, bytes) {
+                    last.clone_from(candidate.key());
                 }
-                if page.executions.len() == wanted || bytes > PAGE_BYTES_MAX {
-                    let after = after.unwrap_or_default();
-                    page.next_page_token = token::list(&ListToken { after });
-                    return Ok(page);
-                }
-                if let Some(info) = T::of(candidate, now).map_err(to_status)? {
-                    bytes += info.encoded_len();
-                    page.executions.push(info);
-                }
-                after = Some(candidate.key().clone());
             }
-            slice.searched
-        };
-        if searched.is_none() {
-            return Ok(page);
-        }
-        after = searched;
-        // A filter that the index does not cover selects few of the rows.
-        limit = SLICE_ROWS;
-        tokio::task::yield_now().await;
-    }
+            Ok(())
+        })?;
+        Ok(entries.has_more || scan.is_at_end())
+    });
+    let (entries, after) = read.await?;
+    let token = entries.has_more.then(|| token::list(&ListToken { after }));
+    Ok(Page {
+        executions: entries.taken,
+        next_page_token: token.unwrap_or_default(),
+    })
 }
 
 /// Returns the system's and the predefined search attributes.

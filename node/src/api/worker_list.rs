@@ -1,19 +1,21 @@
 //! Workers that send heartbeats: recorded, listed, described.
 
+use super::page::{Entries, PAGE_BYTES_MAX};
 use super::status::{convert_unavailable, invalid, not_found};
 use super::token::{self, ListToken};
 use super::{Api, RequiredState};
+use crate::readers::Lane;
 use crate::shard::Unavailable;
 use crate::workers::{Full, Workers};
 use prost::Message;
+use steadfast_engine::id::NamespaceNumber;
 use steadfast_engine::read::visibility::WorkerFilter;
 use steadfast_proto::temporal::worker::v1::{WorkerHeartbeat, WorkerInfo, WorkerListInfo};
 use steadfast_proto::temporal::workflowservice::v1 as wire;
 use tonic::{Request, Status};
 
-/// Limit of heartbeats on a page in bytes. The page also holds a short form of each worker, and both
-/// must fit the 4 MiB that clients receive by default.
-const PAGE_BYTES_MAX: usize = 2 * 1024 * 1024;
+/// Limits the heartbeats that a search copies while it locks the list of workers.
+const COPIED_MAX: usize = 32;
 /// Prefix of the queues of a Temporal cluster's own workers.
 const SYSTEM_QUEUES: &str = "temporal-sys-";
 
@@ -72,7 +74,6 @@ pub(crate) async fn list_workers(
         .namespace(&request.namespace, RequiredState::Open)
         .await?
         .number;
-    let filter = filter(&request.query)?;
     let after = match token::read_list(&request.next_page_token)? {
         Some(token) => String::from_utf8(token.after.to_vec())
             .map_err(|_| invalid("Invalid NextPageToken."))?,
@@ -82,32 +83,32 @@ pub(crate) async fn list_workers(
         Ok(0) | Err(_) => usize::MAX,
         Ok(size) => size,
     };
-    let (mut found, mut bytes, mut more) = (Vec::new(), 0, false);
-    let visit = |worker: &WorkerHeartbeat| {
-        if !is_selected(worker, &filter, request.include_system_workers) {
-            return true;
-        }
-        bytes += worker.encoded_len();
-        more = found.len() == rows_max || bytes > PAGE_BYTES_MAX && !found.is_empty();
-        if !more {
-            found.push(worker.clone());
-        }
-        !more
+    let search = Search {
+        namespace,
+        query: request.query,
+        with_system_workers: request.include_system_workers,
+        after,
     };
-    with_workers(api, |workers| workers.visit(namespace, &after, visit))?;
-    let next_page_token = match found.last() {
-        Some(last) if more => token::list(&ListToken {
+    let read = search.run(api, Entries::new(rows_max), |entries, worker| {
+        let short = short_form(&worker);
+        let bytes = short.encoded_len() + worker.encoded_len();
+        // If both forms exceed a page, only DescribeWorker shows the whole heartbeat.
+        let whole = (bytes <= PAGE_BYTES_MAX).then_some(WorkerInfo {
+            worker_heartbeat: Some(worker),
+        });
+        entries.add((short, whole), bytes)
+    });
+    let entries = read.await?;
+    let (short, whole): (Vec<_>, Vec<_>) = entries.taken.into_iter().unzip();
+    let next_page_token = match short.last() {
+        Some(last) if entries.has_more => token::list(&ListToken {
             after: last.worker_instance_key.clone().into(),
         }),
         Some(_) | None => bytes::Bytes::new(),
     };
-    let short = found.iter().map(short_form).collect();
-    let whole = found.into_iter().map(|heartbeat| WorkerInfo {
-        worker_heartbeat: Some(heartbeat),
-    });
     #[expect(deprecated, reason = "the command line reads the whole heartbeats")]
     Ok(wire::ListWorkersResponse {
-        workers_info: whole.collect(),
+        workers_info: whole.into_iter().flatten().collect(),
         workers: short,
         next_page_token,
     })
@@ -122,15 +123,57 @@ pub(crate) async fn count_workers(
         .namespace(&request.namespace, RequiredState::Open)
         .await?
         .number;
-    let filter = filter(&request.query)?;
-    let mut count = 0;
-    let visit = |worker: &WorkerHeartbeat| {
-        let selected = is_selected(worker, &filter, request.include_system_workers);
-        count += i64::from(selected);
-        true
+    let search = Search {
+        namespace,
+        query: request.query,
+        with_system_workers: request.include_system_workers,
+        after: String::new(),
     };
-    with_workers(api, |workers| workers.visit(namespace, "", visit))?;
-    Ok(wire::CountWorkersResponse { count })
+    let read = search.run(api, 0, |count, _| {
+        *count += 1;
+        true
+    });
+    Ok(wire::CountWorkersResponse { count: read.await? })
+}
+
+/// A search through the workers of a namespace.
+struct Search {
+    namespace: NamespaceNumber,
+    query: String,
+    with_system_workers: bool,
+    /// The search continues after this instance key.
+    after: String,
+}
+
+impl Search {
+    /// Calls `visit` for each worker that the query selects, until it returns false.
+    async fn run<S: Send + 'static>(
+        mut self,
+        api: &Api,
+        state: S,
+        visit: fn(&mut S, WorkerHeartbeat) -> bool,
+    ) -> Result<S, Status> {
+        let (shard, readers) = (api.shard.clone(), api.shard.readers());
+        let filter = readers.parse(&self.query, filter).await??;
+        let read = readers.run(Lane::of(&self.query), state, move |state, budget| {
+            let mut copied = Vec::new();
+            let copy = |worker: &WorkerHeartbeat| {
+                budget.spend((worker.encoded_len() + self.query.len()) as u64 / 16);
+                copied.push(worker.clone());
+                copied.len() < COPIED_MAX && !budget.is_spent()
+            };
+            let led =
+                shard.as_leader(|office| office.workers.visit(self.namespace, &self.after, copy));
+            led.ok_or(Unavailable::NotLeader)?;
+            let Some(last) = copied.last() else {
+                return Ok(true);
+            };
+            self.after.clone_from(&last.worker_instance_key);
+            copied.retain(|worker| is_selected(worker, &filter, self.with_system_workers));
+            Ok(!copied.into_iter().all(|worker| visit(state, worker)))
+        });
+        Ok(read.await?)
+    }
 }
 
 fn filter(query: &str) -> Result<WorkerFilter, Status> {

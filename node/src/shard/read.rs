@@ -1,7 +1,8 @@
 //! Linearizable reads: gets Raft's read index (Raft batches these requests), then waits until this
 //! node has applied it.
 
-use super::{Core, LEADER_WAIT, Unavailable, View};
+use super::{Core, LEADER_WAIT, Shard, Unavailable, View};
+use crate::readers::Readers;
 use std::time::Duration;
 use steadfast_planted::{Bug, planted};
 use steadfast_raft::ReadError;
@@ -9,6 +10,12 @@ use tokio::time::{Instant, sleep, timeout_at};
 
 /// Pause before the majority is asked again.
 const RETRY: Duration = Duration::from_millis(20);
+
+impl Shard {
+    pub(crate) fn readers(&self) -> &Readers {
+        &self.core.readers
+    }
+}
 
 impl Core {
     pub(super) async fn read(&self) -> Result<View, Unavailable> {

@@ -9,6 +9,7 @@ use crate::id::{NamespaceNumber, uuid_text};
 use crate::priority;
 use crate::proto::Proto;
 use crate::retry;
+use crate::rules::Rule;
 use crate::search_attribute::{self, SearchAttributeError};
 use crate::tables::{Child, Namespace, StartChild};
 use crate::time::Span;
@@ -174,7 +175,7 @@ fn check(
         return Err(bad(format!("{text}: {error}")));
     }
     if !attributes.cron_schedule.is_empty()
-        && let Err(error) = cron::validate(&attributes.cron_schedule)
+        && let Err(error) = check_cron(execution, &attributes.cron_schedule)
     {
         let text = "invalid CronSchedule on StartChildWorkflowExecutionCommand";
         return Err(bad(format!("{text}: {error}")));
@@ -269,4 +270,11 @@ fn typed_search_attributes(
         }
         Err(SearchAttributeError::Invalid(text)) => Err(CommandError::bad(cause, text)),
     }
+}
+
+fn check_cron(execution: &Execution<'_, '_>, schedule: &str) -> Result<(), cron::CronError> {
+    if execution.set.follows(Rule::CronLength) {
+        cron::check_length(schedule)?;
+    }
+    cron::validate(schedule)
 }

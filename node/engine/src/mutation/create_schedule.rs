@@ -62,7 +62,7 @@ impl Handler for CreateSchedule<'_> {
         let mut schedule = OpenSchedule::create(set, schedule);
         schedule.redefine(definition)?;
         if let Some(patch) = &request.initial_patch {
-            schedule.patch(patch);
+            schedule.patch(patch)?;
         }
         // A new schedule has the first token, although the patch may have raised it.
         schedule.progress.conflict_token = FIRST_TOKEN;

@@ -16,16 +16,14 @@ use crate::read;
 use crate::repair;
 use crate::reply::{Fault, Refusal, Reply, Stop};
 use crate::rules::Rule;
-use crate::schedule;
+use crate::schedule::{self, Disk};
 use crate::tables::{Due, DueKind, Key, Record, Tables, WriteSet, keys, wrong_record};
 use crate::visibility;
 
 pub(super) struct FireDue<'a>(pub(super) &'a Key);
 
-impl Handler for FireDue<'_> {
-    const SOURCE: Source = Source::Duty;
-
-    fn apply(&self, set: &mut WriteSet<'_>) -> Result<Reply, Stop> {
+impl FireDue<'_> {
+    pub(super) fn fire(&self, set: &mut WriteSet<'_>, disk: Disk) -> Result<Reply, Stop> {
         let Self(key) = *self;
         let due = match set.get(key)?.as_deref() {
             Some(Record::Due(due)) => due.clone(),
@@ -65,7 +63,7 @@ impl Handler for FireDue<'_> {
         } else if let DueKind::RepairAll { from } = due.kind {
             repair::all(set, from)?;
         } else if due.run.kind == ExecutionKind::Schedule {
-            schedule::fire(set, due)?;
+            schedule::fire(set, due, disk)?;
         } else {
             match AnyOwner::load(set, &due.run)?.filter(Owner::is_active) {
                 Some(AnyOwner::Workflow(execution)) => fire(execution, key, due)?,
@@ -74,6 +72,14 @@ impl Handler for FireDue<'_> {
             }
         }
         Ok(Reply::Done)
+    }
+}
+
+impl Handler for FireDue<'_> {
+    const SOURCE: Source = Source::Duty;
+
+    fn apply(&self, set: &mut WriteSet<'_>) -> Result<Reply, Stop> {
+        self.fire(set, Disk::HasRoom)
     }
 
     fn run(&self, tables: &dyn Tables) -> Result<Option<RunRef>, Fault> {

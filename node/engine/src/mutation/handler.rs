@@ -166,4 +166,5 @@ handlers! {
     update_workflow_execution_options::UpdateWorkflowExecutionOptions(request)
     claim_queued_task::ClaimQueuedTask { reservation, task }
     release_run::ReleaseRun(run)
+    fire_schedule_on_low_disk::FireScheduleOnLowDisk(key)
 }

@@ -23,7 +23,7 @@ impl Handler for PatchSchedule<'_> {
         if schedule.is_repeated(&request.request_id) {
             return Ok(Reply::Done);
         }
-        schedule.patch(patch);
+        schedule.patch(patch)?;
         schedule.advance()?;
         Ok(Reply::Done)
     }

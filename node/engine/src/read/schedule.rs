@@ -1,16 +1,20 @@
 //! Schedules, as their owners see them.
 
+use crate::budget::Budget;
 use crate::cron::ZoneData;
 use crate::id::{ExecutionKind, NamespaceNumber, RunRef};
 use crate::proto::Proto;
 use crate::read::{namespace, target};
 use crate::reply::{Fault, Refusal};
-use crate::schedule::{Times, next_times};
+use crate::schedule::Times;
+use crate::schedule::spec::Search;
 use crate::tables::keys::{run_key, schedule_progress_key};
 use crate::tables::{
-    RecentAction, Record, Schedule, ScheduleProgress, ScheduledWorkflow, Tables, wrong_record,
+    Due, DueKind, RecentAction, Record, Schedule, ScheduleProgress, ScheduledWorkflow, Tables,
+    wrong_record,
 };
 use crate::time::Timestamp;
+use prost::Message;
 use std::collections::BTreeMap;
 use std::ops::Deref;
 use std::sync::Arc;
@@ -32,6 +36,12 @@ const LISTED_TIMES: usize = 5;
 const LISTED_ACTIONS: usize = 5;
 /// Limits each part of a spec in an entry of the list.
 const LISTED_SPEC_PARTS: usize = 10;
+/// Limits the notes in an entry of the list, in bytes, so that the entry fits a page.
+const LISTED_NOTES_BYTES: usize = 1024 * 1024;
+/// Limits the search for the next times of a description. It passes years of excluded days.
+const FUTURE_STEPS: u64 = 200_000;
+/// Limits that search for an entry of the list.
+const LISTED_STEPS: u64 = 20_000;
 /// Limits the answer of ListScheduleMatchingTimes, as in Temporal.
 const MATCHING_TIMES_MAX: usize = 1_000;
 
@@ -137,6 +147,28 @@ pub fn resolve_schedule(
     Ok(open.ok_or_else(|| Refusal::NotFound(deleted.to_owned())))
 }
 
+/// Returns whether a schedule has backfills that are not taken yet.
+pub fn has_backfills(tables: &dyn Tables, schedule: &RunRef) -> Result<bool, Fault> {
+    match tables.get(&schedule_progress_key(schedule))?.as_deref() {
+        Some(Record::ScheduleProgress(progress)) => Ok(!progress.backfills.is_empty()),
+        Some(other) => Err(wrong_record(other)),
+        None => Ok(false),
+    }
+}
+
+/// Returns the due item in a record, if it makes a schedule advance.
+#[must_use]
+pub fn due_item(record: &Record) -> Option<&Due> {
+    let Record::Due(due) = record else {
+        return None;
+    };
+    let advances = matches!(
+        due.kind,
+        DueKind::Schedule | DueKind::ScheduledWorkflowClosed { .. }
+    );
+    advances.then_some(due)
+}
+
 fn times(tables: &dyn Tables, schedule: &Schedule) -> Result<Times, Fault> {
     let namespace = namespace::by_number(tables, schedule.run.namespace)?
         .ok_or_else(|| Fault::Decode("a schedule's namespace is gone".to_owned()))?;
@@ -145,11 +177,13 @@ fn times(tables: &dyn Tables, schedule: &Schedule) -> Result<Times, Fault> {
 }
 
 /// Returns the next times at which a schedule will act, or would act if it were not paused.
+/// Returns fewer if the budget ends among excluded times.
 fn future_times(
     tables: &dyn Tables,
     stored: &StoredSchedule,
     now: Timestamp,
     limit: usize,
+    budget: &Budget,
 ) -> Result<Vec<prost_types::Timestamp>, Fault> {
     let state = &stored.progress().state;
     let limit = if state.limited_actions {
@@ -158,20 +192,63 @@ fn future_times(
     } else {
         limit
     };
-    let times = times(tables, stored.schedule())?;
-    let found = next_times(&times, now, Timestamp(i64::MAX), limit);
-    Ok(found.into_iter().map(Timestamp::to_proto).collect())
+    let mut search = MatchingTimes::new(tables, stored, now, Timestamp(i64::MAX))?;
+    for count in 0..limit {
+        search.advance(budget);
+        if search.found.len() == count {
+            break;
+        }
+    }
+    Ok(search.into_times())
 }
 
-/// Returns the times at which the spec of a schedule matches, after `after` and until `until`.
-pub fn matching_times(
-    tables: &dyn Tables,
-    stored: &StoredSchedule,
+/// Collects the times at which the spec of a schedule matches.
+#[derive(Debug)]
+pub struct MatchingTimes {
+    times: Times,
     after: Timestamp,
     until: Timestamp,
-) -> Result<Vec<Timestamp>, Fault> {
-    let times = times(tables, stored.schedule())?;
-    Ok(next_times(&times, after, until, MATCHING_TIMES_MAX))
+    found: Vec<Timestamp>,
+}
+
+impl MatchingTimes {
+    /// Begins a search for the times after `after` and until `until`.
+    pub fn new(
+        tables: &dyn Tables,
+        stored: &StoredSchedule,
+        after: Timestamp,
+        until: Timestamp,
+    ) -> Result<Self, Fault> {
+        let (times, found) = (times(tables, stored.schedule())?, Vec::new());
+        Ok(Self {
+            times,
+            after,
+            until,
+            found,
+        })
+    }
+
+    /// Searches for one more time, until the budget is spent.
+    pub fn advance(&mut self, budget: &Budget) {
+        self.after = match self.times.search(self.after, self.until, budget) {
+            Search::Found(time) if time.actual <= self.until => {
+                self.found.push(time.actual);
+                time.actual
+            }
+            Search::NoneUntil(reached) => reached,
+            Search::Found(_) | Search::End => self.until,
+        };
+    }
+
+    #[must_use]
+    pub fn is_at_end(&self) -> bool {
+        self.after >= self.until || self.found.len() >= MATCHING_TIMES_MAX
+    }
+
+    #[must_use]
+    pub fn into_times(self) -> Vec<prost_types::Timestamp> {
+        self.found.into_iter().map(Timestamp::to_proto).collect()
+    }
 }
 
 /// Encodes a conflict token, as Temporal does.
@@ -191,6 +268,7 @@ pub fn describe(
         action: Some(Action::StartWorkflow(action.0.clone())),
     });
     let buffer_size = i64::try_from(progress.buffer.len()).unwrap_or(i64::MAX);
+    let budget = Budget::new(FUTURE_STEPS);
     let info = wire::ScheduleInfo {
         action_count: progress.action_count,
         missed_catchup_window: progress.missed_catchup_window,
@@ -199,7 +277,7 @@ pub fn describe(
         buffer_size,
         running_workflows: progress.running.iter().map(execution).collect(),
         recent_actions: progress.recent.iter().map(action_result).collect(),
-        future_action_times: future_times(tables, stored, now, FUTURE_TIMES)?,
+        future_action_times: future_times(tables, stored, now, FUTURE_TIMES, &budget)?,
         create_time: Some(schedule.created_at.to_proto()),
         update_time: schedule.updated_at.map(Timestamp::to_proto),
         ..wire::ScheduleInfo::default()
@@ -218,11 +296,12 @@ pub fn describe(
     })
 }
 
-/// The entry of ListSchedules.
+/// The entry of ListSchedules. Adds its steps to `work`.
 pub fn list_entry(
     tables: &dyn Tables,
     stored: &StoredSchedule,
     now: Timestamp,
+    work: &Budget,
 ) -> Result<wire::ScheduleListEntry, Fault> {
     let (schedule, progress) = (stored.schedule(), stored.progress());
     let mut spec = schedule.spec.0.clone();
@@ -232,15 +311,17 @@ pub fn list_entry(
     spec.timezone_data.clear();
     let action = schedule.action.as_ref();
     let older = progress.recent.len().saturating_sub(LISTED_ACTIONS);
+    let (budget, notes) = (Budget::new(LISTED_STEPS), &progress.state.notes);
     let info = wire::ScheduleListInfo {
         spec: Some(spec),
         workflow_type: action.and_then(|action| action.workflow_type.clone()),
-        notes: progress.state.notes.clone(),
+        notes: notes[..notes.floor_char_boundary(LISTED_NOTES_BYTES)].to_owned(),
         paused: progress.state.paused,
         recent_actions: progress.recent[older..].iter().map(action_result).collect(),
-        future_action_times: future_times(tables, stored, now, LISTED_TIMES)?,
+        future_action_times: future_times(tables, stored, now, LISTED_TIMES, &budget)?,
         ..wire::ScheduleListInfo::default()
     };
+    work.spend(budget.used() + schedule.spec.encoded_len() as u64);
     Ok(wire::ScheduleListEntry {
         schedule_id: schedule.run.id.clone(),
         memo: Some(memo(schedule)),

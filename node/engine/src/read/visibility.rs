@@ -5,6 +5,7 @@ mod expression;
 mod lexer;
 mod parser;
 mod range;
+mod scan;
 mod schedules;
 mod search;
 mod selection;
@@ -20,6 +21,7 @@ pub use attribute::{Attribute, PREDEFINED_ATTRIBUTES, SYSTEM_ATTRIBUTES, is_rese
 pub use expression::Filter;
 pub use parser::Statement;
 pub use range::Slice;
+pub use scan::Scan;
 pub use schedules::ScheduleQueryError;
 pub use totals::Total;
 pub(crate) use value::{parse_duration, parse_time};
@@ -30,12 +32,14 @@ use super::batch::{self, StoredBatchJob};
 use super::describe;
 use super::schedule::{self, StoredSchedule, open_schedule};
 use super::target::{StoredRun, run};
+use crate::budget::Budget;
 use crate::id::{ExecutionKind, NamespaceNumber};
 use crate::proto::Proto;
 use crate::reply::Fault;
 use crate::tables::keys::{prefix_end, visibility_prefix};
 use crate::tables::{Key, Record, Tables, VisibilityRow};
 use crate::time::Timestamp;
+use prost::Message;
 use std::cell::OnceCell;
 use std::sync::Arc;
 use steadfast_proto::temporal::activity::v1::ActivityExecutionListInfo;
@@ -45,7 +49,9 @@ use steadfast_proto::temporal::enums::v1::WorkflowExecutionStatus;
 use steadfast_proto::temporal::schedule::v1::ScheduleListEntry;
 use steadfast_proto::temporal::workflow::v1::WorkflowExecutionInfo;
 
-/// Limits the rows of one slice. The caller yields between slices.
+/// The steps in which a small record is found and decoded.
+const RECORD_STEPS: u64 = 20;
+/// Limits the rows that are read at once.
 pub const SLICE_ROWS: usize = 512;
 
 /// An error in a query, with Temporal's text after "invalid query: ".
@@ -59,6 +65,8 @@ pub struct Candidate<'tables> {
     key: Key,
     record: Arc<Record>,
     run: OnceCell<Option<StoredExecution>>,
+    /// Counts the steps that this row has taken.
+    work: Budget,
 }
 
 /// The record of a row's run.
@@ -70,6 +78,21 @@ enum StoredExecution {
 }
 
 impl StoredExecution {
+    /// Returns the bytes of the parts that can be large.
+    fn payload_bytes(&self) -> usize {
+        match self {
+            Self::Workflow(run) => run.memo.values().map(|payload| payload.data.len()).sum(),
+            Self::Activity(run) => run
+                .outcome
+                .as_ref()
+                .map_or(0, |outcome| outcome.encoded_len()),
+            Self::Schedule(stored) => {
+                stored.schedule().payload_bytes() + stored.progress().payload_bytes()
+            }
+            Self::BatchJob(stored) => stored.job().request.encoded_len(),
+        }
+    }
+
     fn search_attribute(&self, name: &str) -> Option<&Proto<common::Payload>> {
         match self {
             Self::Workflow(run) => run.search_attributes.get(name),
@@ -100,6 +123,7 @@ impl<'tables> Candidate<'tables> {
             key,
             record,
             run,
+            work: Budget::new(u64::MAX),
         })
     }
 }
@@ -137,6 +161,8 @@ impl Candidate<'_> {
                     batch::find(self.tables, reference)?.map(StoredExecution::BatchJob)
                 }
             };
+            let bytes = found.as_ref().map_or(0, StoredExecution::payload_bytes);
+            self.work.spend(RECORD_STEPS + bytes as u64 / 256);
             let unused = self.run.set(found);
             assert!(unused.is_ok(), "the cell was empty");
         }
@@ -158,7 +184,11 @@ impl Candidate<'_> {
 
     fn search_attribute(&self, name: &str) -> Result<Option<&Proto<common::Payload>>, Fault> {
         let execution = self.execution()?;
-        Ok(execution.and_then(|execution| execution.search_attribute(name)))
+        let payload = execution.and_then(|execution| execution.search_attribute(name));
+        // The caller parses the payload.
+        self.work
+            .spend(payload.map_or(0, |payload| payload.data.len() as u64 / 4));
+        Ok(payload)
     }
 
     /// The entry of ListActivityExecutions; `None` for a workflow.
@@ -175,7 +205,7 @@ impl Candidate<'_> {
         let Some(StoredExecution::Schedule(stored)) = self.execution()? else {
             return Ok(None);
         };
-        schedule::list_entry(self.tables, stored, now).map(Some)
+        schedule::list_entry(self.tables, stored, now, &self.work).map(Some)
     }
 
     /// The entry of ListBatchOperations; `None` for other executions.

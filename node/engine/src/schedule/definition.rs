@@ -16,6 +16,10 @@ use steadfast_proto::temporal::workflow::v1::NewWorkflowExecutionInfo;
 
 /// Limits a spec, in bytes. Each search for the next time looks at all of it.
 const SPEC_BYTES_MAX: usize = 64 * 1024;
+/// Limits a spec as a client sends it. Names and spaces can make it longer than its canonical form.
+const GIVEN_BYTES_MAX: usize = 4 * SPEC_BYTES_MAX;
+/// In the canonical form, each calendar and each cron line has at least this many bytes.
+const PART_BYTES_MIN: usize = 6;
 /// How late an action may start by default.
 const CATCHUP_WINDOW_DEFAULT: Span = Span::seconds(365 * 24 * 3600);
 /// Shorter windows count as this one.
@@ -55,17 +59,40 @@ impl Definition {
     }
 }
 
-fn checked_spec(set: &WriteSet<'_>, given: &ScheduleSpec) -> Result<ScheduleSpec, Refusal> {
-    let invalid = |problem: String| {
-        let text = format!("Invalid schedule spec: {problem}");
-        Refusal::InvalidArgument(text)
-    };
-    let spec = canonical(given).map_err(|error| invalid(error.to_string()))?;
-    if spec.encoded_len() > SPEC_BYTES_MAX {
-        return Err(invalid(format!("it exceeds {SPEC_BYTES_MAX} bytes")));
+/// Checks a spec before its proposal, except for its time zone. Does not parse a spec that is
+/// clearly too large.
+///
+/// # Errors
+/// INVALID_ARGUMENT with the text that the mutation would give.
+pub fn check_spec(given: &ScheduleSpec) -> Result<(), Refusal> {
+    #[expect(deprecated, reason = "clients still send `exclude_calendar`")]
+    let parts = given.cron_string.len() + given.calendar.len() + given.exclude_calendar.len();
+    if parts * PART_BYTES_MIN > SPEC_BYTES_MAX || given.encoded_len() > GIVEN_BYTES_MAX {
+        return Err(too_large());
     }
-    Spec::new(&spec, set.zone_data()).map_err(|error| invalid(error.to_string()))?;
+    limited_spec(given).map(drop)
+}
+
+fn checked_spec(set: &WriteSet<'_>, given: &ScheduleSpec) -> Result<ScheduleSpec, Refusal> {
+    let spec = limited_spec(given)?;
+    Spec::new(&spec, set.zone_data()).map_err(invalid)?;
     Ok(spec)
+}
+
+fn limited_spec(given: &ScheduleSpec) -> Result<ScheduleSpec, Refusal> {
+    let spec = canonical(given).map_err(invalid)?;
+    if spec.encoded_len() > SPEC_BYTES_MAX {
+        return Err(too_large());
+    }
+    Ok(spec)
+}
+
+fn too_large() -> Refusal {
+    invalid(format!("it exceeds {SPEC_BYTES_MAX} bytes"))
+}
+
+fn invalid(problem: impl std::fmt::Display) -> Refusal {
+    Refusal::InvalidArgument(format!("Invalid schedule spec: {problem}"))
 }
 
 fn checked_action(

@@ -8,11 +8,16 @@ mod clock_tests;
 mod cron_line;
 mod field;
 mod interval;
+mod search;
+#[cfg(test)]
+mod search_tests;
 #[cfg(test)]
 mod tests;
 
 pub use canonical::canonical;
+pub use search::Search;
 
+use crate::budget::Budget;
 use crate::cron::ZoneData;
 use crate::time::{Span, Timestamp};
 use calendar::Calendar;
@@ -23,7 +28,7 @@ use steadfast_proto::temporal::schedule::v1::ScheduleSpec;
 const NANOS: i64 = 1_000_000_000;
 /// The last second in which schedules act, the end of 2100.
 const LAST: i64 = 4_133_980_799;
-/// Limits the search for a time that is not excluded. Temporal gives up after as many exclusions.
+/// Engine version 2 gives up the search for a time that is not excluded after this many checks.
 const CHECKS_MAX: usize = 1_209_600;
 
 /// A spec that is ready for use. All times are in seconds since 1970.
@@ -79,39 +84,45 @@ impl Spec {
         })
     }
 
-    /// Returns the first time after a moment; `None` when the spec is at its end. The seed
-    /// determines the jitter, so with the same seed, a nominal time always has the same actual
-    /// time.
+    /// Returns the first time after a moment, as engine version 2 finds it; `None` when the spec is
+    /// at its end, and after too many excluded times. Later versions use [`Spec::search`].
     #[must_use]
     pub fn next(&self, after: Timestamp, seed: &str) -> Option<ScheduledTime> {
-        let second = self.next_second(after.0.div_euclid(NANOS))?;
-        let nominal = Timestamp(second * NANOS);
-        Some(ScheduledTime {
-            nominal,
-            actual: nominal.after(self.jitter_of(second, seed)),
-        })
+        self.next_until(after, Timestamp(i64::MAX), seed, &Budget::new(u64::MAX))
     }
 
-    /// Returns the first matching second after `after` that is not excluded.
-    fn next_second(&self, after: i64) -> Option<i64> {
+    /// As [`Spec::next`], but looks at no nominal time after `until`. Adds its steps to `work`,
+    /// but does not stop when that is spent.
+    pub(super) fn next_until(
+        &self,
+        after: Timestamp,
+        until: Timestamp,
+        seed: &str,
+        work: &Budget,
+    ) -> Option<ScheduledTime> {
         let parts = self.calendars.len() + self.intervals.len() + self.excludes.len();
-        let mut after = after.max(self.first - 1);
+        let last = self.last.min(until.0.div_euclid(NANOS));
+        let mut after = after.0.div_euclid(NANOS).max(self.first - 1);
         for _ in 0..=CHECKS_MAX / parts.max(1) {
-            let found = self.next_match(after).filter(|found| *found <= self.last)?;
+            let found = self
+                .next_match(after, work)
+                .filter(|found| *found <= last)?;
+            work.spend(self.excludes.len() as u64);
             match self.end_of_exclusion(found) {
                 Some(end) => after = end - 1,
-                None => return Some(found),
+                None => return Some(self.time_of(found, seed, work)),
             }
         }
         None
     }
 
-    /// Returns the first second after `after` that a calendar or an interval names.
-    fn next_match(&self, after: i64) -> Option<i64> {
-        let calendars = self.calendars.iter();
-        let calendars = calendars.filter_map(|calendar| calendar.next(&self.clock, after));
-        let intervals = self.intervals.iter().map(|interval| interval.next(after));
-        calendars.chain(intervals).min()
+    /// Adds the jitter to a second. With the same seed, a second always has the same jitter.
+    fn time_of(&self, second: i64, seed: &str, budget: &Budget) -> ScheduledTime {
+        let nominal = Timestamp(second * NANOS);
+        ScheduledTime {
+            nominal,
+            actual: nominal.after(self.jitter_of(second, seed, budget)),
+        }
     }
 
     /// Returns the end of a period that begins at `at` and is excluded as a whole; `None` if `at`
@@ -131,11 +142,11 @@ impl Spec {
     }
 
     /// Returns the jitter of a time. It is shorter than the distance to the next time of the spec.
-    fn jitter_of(&self, second: i64, seed: &str) -> Span {
+    fn jitter_of(&self, second: i64, seed: &str, budget: &Budget) -> Span {
         if self.jitter.is_zero() {
             return Span::ZERO;
         }
-        let next = self.next_match(second);
+        let next = self.next_match(second, budget);
         let most = next.map_or(self.jitter, |next| {
             self.jitter.min(Span::seconds(next - second))
         });

@@ -1,7 +1,7 @@
 //! Starts the workflows of a schedule.
 
-use super::OpenSchedule;
 use super::overlap::{self, Replacement, STARTS_MAX, policy_of};
+use super::{Disk, OpenSchedule};
 use crate::event::{Attributes, NewEvent};
 use crate::execution::{Execution, namespace_by_number};
 use crate::id::uuid_text;
@@ -28,7 +28,7 @@ impl OpenSchedule<'_, '_> {
         !self.progress.running.is_empty()
     }
 
-    fn own_policy(&self) -> Policy {
+    pub(super) fn own_policy(&self) -> Policy {
         self.schedule.policies.overlap_policy()
     }
 
@@ -36,13 +36,16 @@ impl OpenSchedule<'_, '_> {
         policy_of(start, self.own_policy()) == Policy::AllowAll
     }
 
+    /// Whether an action waits until the disk has room.
+    fn is_held(&self, start: &BufferedStart) -> bool {
+        start.manual && self.disk == Disk::Low
+    }
+
     /// Whether an action in the buffer can start now.
     pub(super) fn has_ready_start(&self) -> bool {
-        let buffer = &self.progress.buffer;
-        if self.is_running() {
-            return buffer.iter().any(|start| self.allows_overlap(start));
-        }
-        !buffer.is_empty()
+        let mut starts = self.progress.buffer.iter();
+        starts
+            .any(|start| !self.is_held(start) && (!self.is_running() || self.allows_overlap(start)))
     }
 
     /// Whether the buffer has at least [`STARTS_MAX`] actions that start even if a workflow runs.
@@ -57,14 +60,15 @@ impl OpenSchedule<'_, '_> {
     /// are due than the buffer holds.
     pub(super) fn start_buffered(&mut self, has_more: bool) -> Result<(), Fault> {
         let is_running = self.is_running();
-        let mut buffer = std::mem::take(&mut self.progress.buffer);
+        let buffer = std::mem::take(&mut self.progress.buffer).into_iter();
+        let (held, mut buffer): (Vec<_>, Vec<_>) = buffer.partition(|start| self.is_held(start));
         if !self.acts_by_itself() {
             // A schedule that is paused or has no actions left drops the regular actions that could
             // start.
             buffer.retain(|start| start.manual || (is_running && !self.allows_overlap(start)));
         }
         let plan = overlap::plan(buffer, self.own_policy(), is_running, has_more);
-        self.progress.buffer = plan.waiting;
+        self.progress.buffer = [held, plan.waiting].concat();
         self.progress.overlap_skipped += plan.skipped;
         if let Some(replacement) = plan.replacement {
             self.end_running(replacement)?;
@@ -73,7 +77,12 @@ impl OpenSchedule<'_, '_> {
             return Ok(());
         }
         let namespace = namespace_by_number(self.set, self.schedule.run.namespace)?;
-        for start in &plan.overlapping {
+        for (started, start) in plan.overlapping.iter().enumerate() {
+            if self.must_stop_after(started) {
+                let rest = plan.overlapping[started..].iter().cloned();
+                self.progress.buffer.splice(..0, rest);
+                break;
+            }
             self.start(&namespace, start, true)?;
         }
         if let Some(start) = &plan.alone {

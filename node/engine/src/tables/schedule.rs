@@ -49,7 +49,7 @@ pub struct ScheduleProgress {
     pub state: Proto<ScheduleState>,
     /// Counts the changes that make an update outdated; starts at 1.
     pub conflict_token: i64,
-    /// All times up to this one are taken or skipped.
+    /// All times up to this one are taken, skipped or excluded. It can be in the future.
     pub taken_until: Timestamp,
     /// The schedule's item in the index of due times.
     pub due_at: Option<Timestamp>,

@@ -8,7 +8,9 @@ use steadfast_engine::id::{NamespaceNumber, QueueKey, TaskKind};
 use steadfast_engine::mutation::{ActivityTarget, ExecutionTarget, Mutation, TaskToken};
 use steadfast_engine::proto::Proto;
 use steadfast_engine::quarantine;
+use steadfast_engine::read::namespace::meta;
 use steadfast_engine::read::queue::{UnreadNumbers, read_tasks};
+use steadfast_engine::read::schedule::due_item;
 use steadfast_engine::resume;
 use steadfast_engine::rules::Rule;
 use steadfast_engine::time::Span;
@@ -414,6 +416,15 @@ impl Walk {
             self.now = self.now.max(earliest);
         }
         match resume::due(&self.memory, self.now, 1).unwrap().pop() {
+            Some(key)
+                if meta(&self.memory)
+                    .unwrap()
+                    .follows(Rule::SchedulesWaitForRoom)
+                    && due_item(&self.memory.0[&key]).is_some()
+                    && self.chance(30) =>
+            {
+                Mutation::FireScheduleOnLowDisk(key)
+            }
             Some(key) => Mutation::FireDue(key),
             None => {
                 self.now = self.now.after(Span::seconds(3_600));

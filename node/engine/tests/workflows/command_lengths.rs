@@ -168,3 +168,23 @@ fn a_timer_id_that_is_too_long_to_exist_is_refused_when_it_is_cancelled() {
     let text = "BadCancelTimerAttributes: TimerId on CancelTimerCommand exceeds length limit";
     assert!(refused.to_string().starts_with(text), "{refused}");
 }
+
+#[test]
+fn the_cron_schedule_of_a_child_has_a_length_limit() {
+    let with_cron = |bytes: usize| {
+        let mut command = child("c", "W", "q");
+        if let Some(Attributes::StartChildWorkflowExecutionCommandAttributes(child)) =
+            &mut command.attributes
+        {
+            child.cron_schedule = format!("{:0>bytes$}", "5 * * * *");
+        }
+        answer(command)
+    };
+    assert!(with_cron(4_096).is_ok());
+    assert!(
+        with_cron(4_097)
+            .unwrap_err()
+            .to_string()
+            .contains("4096 bytes")
+    );
+}

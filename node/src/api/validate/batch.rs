@@ -3,7 +3,6 @@
 use super::{activity_options, blob, id_length, versioning_override};
 use crate::api::status::invalid;
 use steadfast_engine::read::batch::type_of_executions;
-use steadfast_engine::read::visibility::Statement;
 use steadfast_engine::tables::Limits;
 use steadfast_proto::temporal::batch::v1 as batch;
 use steadfast_proto::temporal::enums::v1::ResetType;
@@ -44,13 +43,7 @@ pub(crate) fn start_batch_operation(
     }
     blob(Some(request), limits)?;
     target_types(request)?;
-    check_operation(operation, limits)?;
-    Statement::parse(&request.visibility_query).map_err(|error| {
-        // Here, Temporal's text lacks these words.
-        let text = error.0.replacen("malformed SQL query: ", "", 1);
-        invalid(format!("invalid visibility query: {text}"))
-    })?;
-    Ok(())
+    check_operation(operation, limits)
 }
 
 /// Refuses executions that the operation cannot change.

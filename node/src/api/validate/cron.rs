@@ -1,6 +1,7 @@
 //! Checks cron schedules by the engine's parser.
 
 use crate::api::status::invalid;
+use steadfast_engine::cron;
 use tonic::Status;
 
 /// Checks a schedule. An empty text means that there is none.
@@ -8,12 +9,21 @@ pub(super) fn cron_schedule(schedule: &str) -> Result<(), Status> {
     if schedule.is_empty() {
         return Ok(());
     }
-    steadfast_engine::cron::validate(schedule).map_err(|error| invalid(error.to_string()))
+    let checked = cron::check_length(schedule).and_then(|()| cron::validate(schedule));
+    checked.map_err(|error| invalid(error.to_string()))
 }
 
 #[cfg(test)]
 mod tests {
     use super::cron_schedule;
+
+    #[test]
+    fn a_schedule_has_a_length_limit() {
+        let padded = |bytes: usize| format!("{:0>bytes$}", "5 * * * *");
+        assert!(cron_schedule(&padded(4_096)).is_ok());
+        let refused = cron_schedule(&padded(4_097)).unwrap_err();
+        assert!(refused.message().contains("4096 bytes"));
+    }
 
     #[test]
     fn schedules_are_taken_or_refused_as_temporal_does() {

@@ -1,8 +1,9 @@
 //! Checks the calls for schedules.
 
 use super::{blob, id_length, start};
-use crate::api::status::invalid;
+use crate::api::status::{convert_refusal, invalid};
 use prost::Message;
+use steadfast_engine::schedule::{BACKFILLS_MAX, check_spec};
 use steadfast_engine::tables::Limits;
 use steadfast_proto::temporal::common::v1::Memo;
 use steadfast_proto::temporal::enums::v1::WorkflowIdReusePolicy;
@@ -48,7 +49,8 @@ pub(crate) fn create_schedule(
     schedule(request.schedule.as_ref(), limits)?;
     blob(request.schedule.as_ref(), limits)?;
     memo(request.memo.as_ref(), limits)?;
-    patch(request.initial_patch.as_ref())
+    patch(request.initial_patch.as_ref())?;
+    spec(request.schedule.as_ref())
 }
 
 pub(crate) fn update_schedule(
@@ -65,7 +67,13 @@ pub(crate) fn update_schedule(
     schedule_id(&request.schedule_id)?;
     schedule(request.schedule.as_ref(), limits)?;
     blob(request.schedule.as_ref(), limits)?;
-    memo(request.memo.as_ref(), limits)
+    memo(request.memo.as_ref(), limits)?;
+    spec(request.schedule.as_ref())
+}
+
+fn spec(schedule: Option<&Schedule>) -> Result<(), Status> {
+    let spec = schedule.and_then(|schedule| schedule.spec.as_ref());
+    spec.map_or(Ok(()), check_spec).map_err(convert_refusal)
 }
 
 pub(crate) fn patch_schedule(
@@ -84,6 +92,10 @@ fn patch(patch: Option<&SchedulePatch>) -> Result<(), Status> {
     let notes = patch.map(|patch| patch.pause.len().max(patch.unpause.len()));
     if notes.is_some_and(|length| length > NOTES_BYTES_MAX) {
         return Err(invalid("Schedule notes exceeds limit."));
+    }
+    if patch.is_some_and(|patch| patch.backfill_request.len() > BACKFILLS_MAX) {
+        let text = format!("A patch can have at most {BACKFILLS_MAX} backfills.");
+        return Err(invalid(text));
     }
     Ok(())
 }
@@ -141,7 +153,7 @@ fn start_request(action: &NewWorkflowExecutionInfo) -> wire::StartWorkflowExecut
 mod tests {
     use super::*;
     use steadfast_proto::temporal::common::v1::WorkflowType;
-    use steadfast_proto::temporal::schedule::v1::ScheduleAction;
+    use steadfast_proto::temporal::schedule::v1::{ScheduleAction, ScheduleSpec};
     use steadfast_proto::temporal::taskqueue::v1::TaskQueue;
 
     fn text(change: impl FnOnce(&mut NewWorkflowExecutionInfo)) -> String {
@@ -170,6 +182,38 @@ mod tests {
         };
         let checked = create_schedule(&request, &Limits::default());
         checked.map_or_else(|status| status.message().to_owned(), |()| String::new())
+    }
+
+    #[test]
+    fn large_specs_and_patches_are_refused_before_the_proposal() {
+        let create = |lines: usize, line: &str, backfills: usize| {
+            let spec = ScheduleSpec {
+                cron_string: vec![line.to_owned(); lines],
+                ..Default::default()
+            };
+            let request = wire::CreateScheduleRequest {
+                schedule_id: "s".to_owned(),
+                request_id: "r".to_owned(),
+                schedule: Some(Schedule {
+                    spec: Some(spec),
+                    ..Default::default()
+                }),
+                initial_patch: Some(SchedulePatch {
+                    backfill_request: vec![Default::default(); backfills],
+                    ..Default::default()
+                }),
+                ..Default::default()
+            };
+            let checked = create_schedule(&request, &Limits::default());
+            checked.map_err(|status| status.message().to_owned())
+        };
+        let too_large = Err("Invalid schedule spec: it exceeds 65536 bytes".to_owned());
+        assert_eq!(create(10_922, "@every 1s", BACKFILLS_MAX), Ok(()));
+        assert_eq!(create(10_923, "@every 1s", 0), too_large);
+        assert_eq!(create(2_000, "* * * * *", 0), too_large);
+        assert_eq!(create(150_000, "not parsed", 0), too_large);
+        let refused = create(0, "", BACKFILLS_MAX + 1).unwrap_err();
+        assert!(refused.contains("1000 backfills"));
     }
 
     #[test]

@@ -1,11 +1,11 @@
 //! Finds the executions that a batch job operates on.
 
 use super::{StoredBatchJob, kind_of, listed_executions};
-use crate::id::ExecutionKind;
+use crate::budget::{Budget, SLICE_STEPS};
 use crate::mutation::BatchTarget;
 use crate::read::namespace;
 use crate::read::target::current_run;
-use crate::read::visibility::{Candidate, Filter, QueryError, SLICE_ROWS, Slice, Statement};
+use crate::read::visibility::{Candidate, Filter, QueryError, Scan, Statement};
 use crate::reply::Fault;
 use crate::tables::{Key, Tables, VisibilityRow};
 use std::collections::VecDeque;
@@ -18,17 +18,13 @@ use steadfast_proto::temporal::workflowservice::v1::start_batch_operation_reques
 /// or a user starts new ones meanwhile.
 #[derive(Debug)]
 pub struct Targets {
-    kind: ExecutionKind,
-    /// All of them select an execution. Empty if the request lists its executions.
-    filters: Vec<Filter>,
-    /// Whether closed executions are left out.
-    only_open: bool,
+    /// `None` if the request lists its executions.
+    scan: Option<Scan>,
+    /// What the operation requires of an execution, in addition to the query.
+    required: Option<Filter>,
     /// Whether only the newest run of each workflow counts.
     only_newest: bool,
-    /// The list is searched up to this key.
-    searched: Option<Key>,
     found: VecDeque<BatchTarget>,
-    at_end: bool,
 }
 
 impl Targets {
@@ -44,13 +40,10 @@ impl Targets {
         let operation = job.request.operation.as_ref();
         let kind = kind_of(operation);
         let mut targets = Self {
-            kind,
-            filters: Vec::new(),
-            only_open: !acts_on_closed(operation),
+            scan: None,
+            required: None,
             only_newest: matches!(operation, Some(Operation::ResetOperation(_))),
-            searched: (!progress.last_row.is_empty()).then(|| progress.last_row.clone()),
             found: VecDeque::new(),
-            at_end: false,
         };
         if job.request.visibility_query.is_empty() {
             let done = usize::try_from(progress.operations()).unwrap_or(usize::MAX);
@@ -62,24 +55,26 @@ impl Targets {
                     row: Key::new(),
                 })
                 .collect();
-            targets.at_end = true;
             return Ok(Ok(targets));
         }
         let Some(namespace) = namespace::by_number(tables, job.run.namespace)? else {
             let text = "its namespace is deleted".to_owned();
             return Ok(Err(QueryError(text)));
         };
-        let paused = paused_activities(operation);
-        for query in [Some(job.request.visibility_query.clone()), paused] {
-            let Some(query) = query else { continue };
-            let filter = Statement::parse(&query)
-                .and_then(|statement| Filter::new(kind, &namespace, &statement));
-            match filter {
-                Ok(filter) => targets.filters.push(filter),
-                Err(error) => return Ok(Err(error)),
+        let parse = |query: &str| Filter::new(kind, &namespace, &Statement::parse(query)?);
+        Ok(parse(&job.request.visibility_query).and_then(|filter| {
+            let after = (!progress.last_row.is_empty()).then(|| progress.last_row.clone());
+            let mut scan = Scan::new(filter, kind, namespace.number, after);
+            if !acts_on_closed(operation) {
+                scan.stop_at_closed();
             }
-        }
-        Ok(Ok(targets))
+            targets.scan = Some(scan);
+            targets.required = paused_activities(operation)
+                .as_deref()
+                .map(parse)
+                .transpose()?;
+            Ok(targets)
+        }))
     }
 
     /// Returns the next executions, at most `limit`, and removes them. Searches one slice of the list
@@ -90,7 +85,7 @@ impl Targets {
         stored: &StoredBatchJob,
         limit: usize,
     ) -> Result<Vec<BatchTarget>, Fault> {
-        if self.found.is_empty() && !self.at_end {
+        if self.found.is_empty() {
             self.search(tables, stored)?;
         }
         let limit = limit.min(self.found.len());
@@ -99,40 +94,40 @@ impl Targets {
 
     #[must_use]
     pub fn is_at_end(&self) -> bool {
-        self.at_end && self.found.is_empty()
+        self.found.is_empty() && self.scan.as_ref().is_none_or(Scan::is_at_end)
+    }
+
+    /// Returns whether [`Targets::next`] has executions without a search.
+    #[must_use]
+    pub fn has_found(&self) -> bool {
+        !self.found.is_empty()
     }
 
     /// Searches the next slice of the list.
     fn search(&mut self, tables: &dyn Tables, stored: &StoredBatchJob) -> Result<(), Fault> {
-        let job = &stored.job().run;
-        let Some(filter) = self.filters.first() else {
-            self.at_end = true;
+        let Some(mut scan) = self.scan.take() else {
             return Ok(());
         };
-        let after = self.searched.as_ref();
-        let Slice { rows, searched } =
-            filter.slice(tables, self.kind, job.namespace, after, SLICE_ROWS)?;
-        self.at_end = searched.is_none();
-        self.searched = searched;
-        for candidate in rows {
-            let row = candidate.row();
-            // Open executions come first.
-            if self.only_open && row.closed_at.is_some() {
-                self.at_end = true;
-                return Ok(());
-            }
-            if row.run.number < job.number && self.selects(tables, &candidate)? {
-                self.found.push_back(target(row, candidate.key()));
-            }
+        let budget = Budget::new(SLICE_STEPS);
+        let mut searched = Ok(());
+        while searched.is_ok() && !scan.is_at_end() && !budget.is_spent() {
+            searched = scan.advance(tables, &budget, |candidate| {
+                let row = candidate.row();
+                if row.run.number < stored.job().run.number && self.selects(tables, candidate)? {
+                    self.found.push_back(target(row, candidate.key()));
+                }
+                Ok(())
+            });
         }
-        Ok(())
+        self.scan = Some(scan);
+        searched
     }
 
     fn selects(&self, tables: &dyn Tables, candidate: &Candidate<'_>) -> Result<bool, Fault> {
-        for filter in &self.filters {
-            if !filter.matches(candidate)? {
-                return Ok(false);
-            }
+        if let Some(required) = &self.required
+            && !required.matches(candidate)?
+        {
+            return Ok(false);
         }
         if !self.only_newest {
             return Ok(true);

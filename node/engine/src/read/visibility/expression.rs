@@ -8,6 +8,7 @@ use crate::id::ExecutionKind;
 use crate::read::activity;
 use crate::reply::Fault;
 use crate::tables::Namespace;
+use std::collections::BTreeSet;
 use steadfast_proto::temporal::enums::v1::{
     ActivityExecutionStatus, IndexedValueType, WorkflowExecutionStatus,
 };
@@ -478,6 +479,13 @@ fn parse_status(literal: &Literal) -> Result<&'static str, QueryError> {
 
 impl Condition {
     fn evaluate(&self, candidate: &Candidate<'_>) -> Result<Option<bool>, Fault> {
+        candidate.work.spend(1);
+        let is_match = |attribute: &Attribute, found: &Value, operator, value: &Value| {
+            candidate
+                .work
+                .spend(1 + (found.bytes() + value.bytes()) as u64 / 64);
+            is_match(attribute, found, operator, value)
+        };
         Ok(match self {
             Self::And(terms) => evaluate_terms(terms, candidate, false)?,
             Self::Or(terms) => evaluate_terms(terms, candidate, true)?,
@@ -551,5 +559,6 @@ fn shares_word(text: &str, words: &str) -> bool {
             .filter(|word| !word.is_empty())
             .map(str::to_lowercase)
     }
-    split(words).any(|word| split(text).any(|other| other == word))
+    let known: BTreeSet<String> = split(text).collect();
+    split(words).any(|word| known.contains(&word))
 }

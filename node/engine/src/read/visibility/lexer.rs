@@ -4,6 +4,8 @@ use super::QueryError;
 
 /// Temporal's parser puts this text in front of the query and counts it in the positions of errors.
 const IMPLICIT_PREFIX: usize = "select * from table1 where ".len();
+/// Limits the tokens of a query, and so its memory. A value in a list takes two.
+pub(super) const TOKENS_MAX: usize = 200_000;
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) enum Token {
@@ -47,6 +49,11 @@ pub(super) fn tokens(query: &str) -> Result<Vec<PlacedToken>, QueryError> {
                 .find('\n')
                 .map_or(query.len(), |length| at + length);
             continue;
+        }
+        if out.len() == TOKENS_MAX {
+            return Err(QueryError(format!(
+                "it has more than {TOKENS_MAX} words, values and signs; split it into several queries"
+            )));
         }
         let (token, end) = read_token(query, at, character)?;
         if end <= at {

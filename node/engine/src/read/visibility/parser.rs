@@ -6,6 +6,8 @@ use std::cmp::Ordering;
 
 /// Limits the nesting of parentheses and NOTs, because the parser and the filter recurse.
 const DEPTH_MAX: usize = 100;
+/// Limits the conditions of a query, because each row is checked against all of them.
+pub(super) const CONDITIONS_MAX: usize = 10_000;
 
 /// Words that Temporal's parser shows in lower case.
 const KEYWORDS: &[&str] = &[
@@ -116,6 +118,7 @@ impl Statement {
             tokens: tokens(query)?,
             at: 0,
             depth: 0,
+            conditions: 0,
         };
         let at_clause =
             parser.is_word("group") || parser.is_word("order") || parser.is_word("limit");
@@ -152,6 +155,7 @@ pub(super) fn condition(query: &str) -> Result<Option<Expr>, QueryError> {
         tokens: tokens(query)?,
         at: 0,
         depth: 0,
+        conditions: 0,
     };
     if parser.peek() == &Token::End {
         return Ok(None);
@@ -175,6 +179,7 @@ struct Parser {
     tokens: Vec<PlacedToken>,
     at: usize,
     depth: usize,
+    conditions: usize,
 }
 
 impl Parser {
@@ -279,13 +284,20 @@ impl Parser {
             }
             return Ok(inner);
         }
+        self.conditions += 1;
+        if self.conditions > CONDITIONS_MAX {
+            return Err(QueryError(format!(
+                "it has more than {CONDITIONS_MAX} conditions; use IN for a list of values"
+            )));
+        }
         self.condition()
     }
 
     fn enter_level(&mut self) -> Result<(), QueryError> {
         self.depth += 1;
         if self.depth > DEPTH_MAX {
-            Err(self.unexpected())
+            let text = format!("it has more than {DEPTH_MAX} levels of parentheses and NOT");
+            Err(QueryError(text))
         } else {
             Ok(())
         }

@@ -11,6 +11,10 @@ use std::sync::Arc;
 
 /// Limits the steps of one slice that find no row.
 const STEPS_MAX: usize = 4_096;
+/// Limits the steps of one slice times the parts of the selections. Each step moves all parts.
+const SEEKS_MAX: usize = 500_000;
+/// A slice has at least this many steps, so that it gets past a row.
+const STEPS_MIN: usize = 64;
 /// The number of records that the first scan of a part reads. A further scan reads twice as many if
 /// the search needed most of the last ones.
 const FIRST_SCAN: usize = 8;
@@ -40,7 +44,8 @@ pub(super) fn search<'tables>(
     let mut list = ListReader::new(tables, list);
     let mut rows = Vec::new();
     let (mut searched, mut next) = (from.clone(), from);
-    for _ in 0..STEPS_MAX {
+    let parts: usize = selections.iter().map(Selection::parts).sum();
+    for _ in 0..(SEEKS_MAX / parts.max(1)).clamp(STEPS_MIN, STEPS_MAX) {
         if rows.len() == limit {
             break;
         }

@@ -11,6 +11,8 @@ use std::ops::Range;
 
 /// A search that would merge more parts reads the whole list instead.
 const PARTS_MAX: usize = 1_000;
+/// Limits the selections that a search intersects. Further conditions are checked row by row.
+const SELECTIONS_MAX: usize = 16;
 
 /// A part of a list that contains all rows of a condition, and maybe others.
 #[derive(Debug, Clone)]
@@ -42,7 +44,7 @@ impl Selection {
         (merged.parts() <= PARTS_MAX).then_some(merged)
     }
 
-    fn parts(&self) -> usize {
+    pub(super) fn parts(&self) -> usize {
         match self {
             Self::Range(_) | Self::Tagged(..) => 1,
             Self::Any(parts) => parts.iter().map(Self::parts).sum(),
@@ -54,7 +56,13 @@ impl Condition {
     /// Returns selections of which each contains all rows of the condition.
     pub(super) fn selections(&self) -> Vec<Selection> {
         match self {
-            Self::And(terms) => terms.iter().flat_map(Self::selections).collect(),
+            Self::And(terms) => terms
+                .iter()
+                .flat_map(Self::selections)
+                .take(SELECTIONS_MAX)
+                .collect(),
+            Self::Or(terms) if terms.len() > PARTS_MAX => Vec::new(),
+            Self::In { values, .. } if values.len() > PARTS_MAX => Vec::new(),
             Self::Or(terms) => {
                 let parts = terms
                     .iter()

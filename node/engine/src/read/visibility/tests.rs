@@ -269,6 +269,74 @@ fn bad_queries_are_refused_with_temporals_texts() {
     assert!(listed(&"NOT ".repeat(10_000)).is_err());
 }
 
+fn many_conditions(count: usize) -> String {
+    format!(
+        "{}WorkflowId = 'a'",
+        "WorkflowId = 'x' OR ".repeat(count - 1)
+    )
+}
+
+#[test]
+fn a_query_above_a_limit_is_refused_with_that_limit() {
+    let nested = |depth| format!("{}WorkflowId = 'a'", "NOT ".repeat(depth));
+    let list = format!(
+        "WorkflowId IN ({}'a');",
+        "'x',".repeat((lexer::TOKENS_MAX - 6) / 2)
+    );
+    let conditions = parser::CONDITIONS_MAX;
+    for (longest, refused, limit) in [
+        (
+            many_conditions(conditions),
+            many_conditions(conditions + 1),
+            "10000 conditions",
+        ),
+        (list.clone(), format!("NOT {list}"), "200000 words"),
+        (nested(100), nested(101), "100 levels"),
+    ] {
+        assert_eq!(listed(&longest).unwrap(), "a");
+        assert!(listed(&refused).unwrap_err().0.contains(limit), "{limit}");
+    }
+}
+
+/// Returns the ids that a scan finds, and the number of its slices.
+fn scanned(query: &str) -> (String, usize) {
+    let (kind, tables) = (ExecutionKind::Workflow, tables());
+    let filter = Filter::new(kind, &namespace(), &Statement::parse(query).unwrap());
+    let mut scan = Scan::new(filter.unwrap(), kind, NS, None).expecting(2);
+    let (mut ids, mut slices) = (String::new(), 0);
+    while !scan.is_at_end() {
+        let budget = Budget::new(crate::budget::SLICE_STEPS);
+        slices += 1;
+        while !scan.is_at_end() && !budget.is_spent() {
+            let visit = |candidate: &Candidate<'_>| {
+                ids.push_str(&candidate.row().run.id);
+                Ok(())
+            };
+            scan.advance(&tables, &budget, visit).unwrap();
+        }
+    }
+    (ids, slices)
+}
+
+#[test]
+fn a_slice_ends_by_work_and_not_by_rows() {
+    assert_eq!(scanned(&many_conditions(2)), ("a".to_owned(), 1));
+    assert_eq!(scanned(&many_conditions(10_000)), ("a".to_owned(), 5));
+}
+
+#[test]
+fn conditions_beyond_the_limits_of_the_index_still_count() {
+    let all = "CloseTime > 0 AND ".repeat(16);
+    assert_eq!(scanned(&format!("{all}CloseTime < 101500000000")).0, "a");
+    for count in [999, 1_000] {
+        let any = "CloseTime = 1 OR ".repeat(count);
+        assert_eq!(
+            scanned(&format!("{any}ExecutionStatus = 'Running'")).0,
+            "edc"
+        );
+    }
+}
+
 #[test]
 fn an_address_without_quotes_is_refused_with_a_hint() {
     let error = listed("WorkflowId = sales@example.com").unwrap_err();

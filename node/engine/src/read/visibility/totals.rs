@@ -3,6 +3,7 @@
 use super::expression::{Condition, Filter};
 use super::range::has_index;
 use super::{Candidate, status_name_of};
+use crate::budget::Budget;
 use crate::id::{ExecutionKind, NamespaceNumber, RunRef};
 use crate::reply::Fault;
 use crate::tables::keys::{execution_counts_prefix, prefix_end, type_and_status_of_count};
@@ -12,6 +13,8 @@ use std::sync::Arc;
 
 /// A list with more types and statuses is counted row by row.
 const TOTALS_MAX: usize = 10_000;
+/// A filter that needs more steps for all types and statuses is counted row by row, in slices.
+const STEPS_MAX: u64 = 400_000;
 
 /// The number of executions with one status.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -35,7 +38,7 @@ impl Filter {
         {
             return Ok(None);
         }
-        let mut totals = Vec::new();
+        let (mut totals, budget) = (Vec::new(), Budget::new(STEPS_MAX));
         let lists = match self.hides_divisions() {
             true => &[Shown::Always][..],
             false => &[Shown::Always, Shown::InDivision],
@@ -53,7 +56,13 @@ impl Filter {
                 let row = row_of(kind, namespace, &key)?;
                 let (status, status_name) = (row.status, status_name_of(&row));
                 let row = Arc::new(Record::Visibility(row));
-                if self.selects(&Candidate::new(tables, key, row)?)? {
+                let candidate = Candidate::new(tables, key, row)?;
+                let is_selected = self.selects(&candidate)?;
+                budget.spend(candidate.work.used());
+                if budget.is_spent() {
+                    return Ok(None);
+                }
+                if is_selected {
                     totals.push(Total {
                         status,
                         status_name,

@@ -15,6 +15,15 @@ pub(super) enum Value {
 }
 
 impl Value {
+    /// Returns about how many bytes a comparison reads.
+    pub(super) fn bytes(&self) -> usize {
+        match self {
+            Self::Keyword(text) => text.len(),
+            Self::List(words) => size_of_val(words.as_slice()),
+            Self::Int(_) | Self::Double(_) | Self::Bool(_) => 8,
+        }
+    }
+
     /// Compares values of one type. Int and Double also compare with each other.
     pub(super) fn order(&self, other: &Self) -> Option<Ordering> {
         match (self, other) {

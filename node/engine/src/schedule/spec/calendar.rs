@@ -2,11 +2,13 @@
 
 use super::clock::{Clock, DAY};
 use super::field::{DAY_OF_MONTH, DAY_OF_WEEK, HOUR, MINUTE, MONTH, SECOND, Values, YEAR};
+use super::search::Hour;
 use crate::cron::date;
 use steadfast_proto::temporal::schedule::v1::StructuredCalendarSpec;
 
 /// The last year in which calendars match.
 const YEAR_MAX: i64 = 2100;
+const MONTH_DAYS_MAX: [i64; 12] = [31, 29, 31, 30, 31, 30, 31, 31, 30, 31, 30, 31];
 
 /// A calendar. A time matches if all fields match. A local time is in seconds: the instant plus the
 /// offset from UTC.
@@ -34,9 +36,11 @@ impl Calendar {
             weekdays: DAY_OF_WEEK.values(&spec.day_of_week),
             years: (!spec.year.is_empty()).then(|| YEAR.values(&spec.year)),
         };
-        let has_days = [calendar.days, calendar.months, calendar.weekdays]
-            .iter()
-            .all(|values| values.count() > 0);
+        // A search for 30 February would pass all months until 2100.
+        let first_day = calendar.days.next(1)?;
+        let mut months = (1..).zip(MONTH_DAYS_MAX);
+        let has_days = calendar.weekdays.count() > 0
+            && months.any(|(month, days)| calendar.months.has(month) && first_day <= days);
         (has_days && calendar.next_local(0).is_some()).then_some(calendar)
     }
 
@@ -79,12 +83,46 @@ impl Calendar {
     }
 
     pub(super) fn matches(&self, local: i64) -> bool {
-        let (day, time) = (local.div_euclid(DAY), local.rem_euclid(DAY));
+        let time = local.rem_euclid(DAY);
+        self.next_time(time) == Some(time) && self.has_day(local.div_euclid(DAY))
+    }
+
+    /// Whether a local day matches. It is counted from 1970-01-01.
+    pub(super) fn has_day(&self, day: i64) -> bool {
         let (year, month, day_of_month) = date(day);
-        self.next_time(time) == Some(time)
-            && self.has_month(year, month)
+        self.has_month(year, month)
             && self.days.has(day_of_month)
             && self.weekdays.has(weekday(day))
+    }
+
+    /// Whether this calendar has all times of day that the other has.
+    pub(super) fn covers(&self, other: &Self) -> bool {
+        self.hours.contains(other.hours)
+            && self.minutes.contains(other.minutes)
+            && self.seconds.contains(other.seconds)
+    }
+
+    /// Returns the seconds that match in each minute of a matching day, as bits.
+    pub(super) fn seconds_of_each_minute(&self) -> u64 {
+        let has_each_minute = self.hours.count() == 24 && self.minutes.count() == 60;
+        if has_each_minute {
+            self.seconds.word()
+        } else {
+            0
+        }
+    }
+
+    /// Marks the seconds that match in an hour of a matching day.
+    pub(super) fn mark(&self, hour: i64, marks: &mut Hour) {
+        if !self.hours.has(hour) {
+            return;
+        }
+        let (minutes, seconds) = (self.minutes.word(), self.seconds.word());
+        for (minute, mark) in marks.iter_mut().enumerate() {
+            if (minutes >> minute) & 1 == 1 {
+                *mark |= seconds;
+            }
+        }
     }
 
     fn has_month(&self, year: i64, month: i64) -> bool {

@@ -217,6 +217,15 @@ impl Values {
         (rest != 0).then(|| from + i64::from(rest.trailing_zeros()))
     }
 
+    /// Returns the first 64 values as bits.
+    pub(super) fn word(self) -> u64 {
+        self.bits as u64
+    }
+
+    pub(super) fn contains(self, other: Self) -> bool {
+        other.bits & !self.bits == 0
+    }
+
     pub(super) fn count(self) -> u32 {
         self.bits.count_ones()
     }

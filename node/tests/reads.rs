@@ -1,0 +1,175 @@
+//! Lists, counts and batch jobs of a real node at their limits.
+
+#![expect(clippy::unwrap_used, reason = "a test that fails panics")]
+
+#[path = "parts/options.rs"]
+mod options;
+
+use std::time::Duration;
+use steadfast::node::Node;
+use steadfast_proto::temporal::common::v1::{Memo, Payload};
+use steadfast_proto::temporal::enums::v1::BatchOperationState;
+use steadfast_proto::temporal::worker::v1::WorkerHeartbeat;
+use steadfast_proto::temporal::workflowservice::v1 as wire;
+use tonic::Code;
+use wire::start_batch_operation_request::Operation;
+use wire::workflow_service_client::WorkflowServiceClient;
+
+/// It receives at most 4 MiB, as other gRPC clients do.
+type Client = WorkflowServiceClient<tonic::transport::Channel>;
+
+/// Long enough for a slow machine.
+const PATIENCE: Duration = Duration::from_secs(60);
+
+/// Makes a request for the default namespace.
+macro_rules! request {
+    ($name:ident $(, $field:ident: $value:expr)*) => {
+        wire::$name { namespace: "default".into(), $($field: $value,)* ..Default::default() }
+    };
+}
+
+/// Returns the number of entries on each page of a list.
+macro_rules! pages {
+    ($client:ident.$call:ident($request:expr).$entries:ident) => {{
+        let (mut request, mut pages) = ($request, Vec::new());
+        while pages.is_empty() || !request.next_page_token.is_empty() {
+            let page = $client.$call(request.clone()).await.unwrap().into_inner();
+            pages.push(page.$entries.len());
+            request.next_page_token = page.next_page_token;
+        }
+        pages
+    }};
+}
+
+/// Starts a node with the workflows `0` to `3`.
+async fn start(dir: &std::path::Path, memo: Option<Memo>) -> (Node, Client) {
+    let node = Node::start(options::options(dir)).await.unwrap();
+    let address = format!("http://{}", node.addresses().grpc);
+    let mut client = Client::connect(address).await.unwrap();
+    for id in 0..4 {
+        let mut start = request!(StartWorkflowExecutionRequest, memo: memo.clone());
+        start.workflow_id = id.to_string();
+        start.workflow_type.get_or_insert_default().name = "T".into();
+        start.task_queue.get_or_insert_default().name = "q".into();
+        client.start_workflow_execution(start).await.unwrap();
+    }
+    (node, client)
+}
+
+fn termination(job: &str, query: &str) -> wire::StartBatchOperationRequest {
+    let mut start = request!(StartBatchOperationRequest, job_id: job.into(), reason: "r".into());
+    start.visibility_query = query.into();
+    start.operation = Some(Operation::TerminationOperation(Default::default()));
+    start
+}
+
+async fn wait_for_job(client: &mut Client, job: &str, state: BatchOperationState, count: i64) {
+    let request = wire::DescribeBatchOperationRequest {
+        namespace: "default".into(),
+        job_id: job.into(),
+    };
+    let reached = async {
+        loop {
+            let job = client.describe_batch_operation(request.clone()).await;
+            let job = job.unwrap().into_inner();
+            if (job.state(), job.complete_operation_count) == (state, count) {
+                return;
+            }
+            tokio::time::sleep(Duration::from_millis(20)).await;
+        }
+    };
+    tokio::time::timeout(PATIENCE, reached).await.unwrap();
+}
+
+#[tokio::test]
+async fn each_page_fits_what_a_client_receives() {
+    let (dir, large) = (tempfile::tempdir().unwrap(), "x".repeat(1_100_000));
+    let payload = Payload {
+        data: large.clone().into(),
+        ..Default::default()
+    };
+    let memo = Some(Memo {
+        fields: [("m".to_owned(), payload)].into(),
+    });
+    let (node, mut client) = start(dir.path(), memo.clone()).await;
+    for id in 0..4 {
+        let mut create = request!(CreateScheduleRequest, memo: memo.clone());
+        (create.schedule_id, create.request_id) = (id.to_string(), id.to_string());
+        client.create_schedule(create).await.unwrap();
+    }
+    for id in 0..44 {
+        let worker = WorkerHeartbeat {
+            worker_instance_key: id.to_string(),
+            sdk_name: large[..50_000].into(),
+            ..Default::default()
+        };
+        let record = request!(RecordWorkerHeartbeatRequest, worker_heartbeat: vec![worker]);
+        client.record_worker_heartbeat(record).await.unwrap();
+        let mut register = request!(RegisterNamespaceRequest, description: large[..100_000].into());
+        register.namespace = format!("n{id}");
+        register.workflow_execution_retention_period = "86400s".parse().ok();
+        client.register_namespace(register).await.unwrap();
+    }
+    let list = request!(ListWorkflowExecutionsRequest);
+    assert_eq!(
+        pages!(client.list_workflow_executions(list).executions),
+        [3, 1]
+    );
+    let list = request!(ListSchedulesRequest);
+    assert_eq!(pages!(client.list_schedules(list).schedules), [3, 1]);
+    let list = request!(ListWorkersRequest);
+    assert_eq!(pages!(client.list_workers(list).workers), [41, 3]);
+    let list = wire::ListNamespacesRequest::default();
+    assert_eq!(pages!(client.list_namespaces(list).namespaces)[1..], [3]);
+    drop(client);
+    node.stop().await;
+}
+
+#[tokio::test]
+async fn the_longest_query_finds_all_its_workflows_and_a_longer_one_is_refused() {
+    let dir = tempfile::tempdir().unwrap();
+    let (node, mut client) = start(dir.path(), None).await;
+    let ids = (1..=10_000).rev().map(|id| format!("WorkflowId = '{id}'"));
+    let query = ids.collect::<Vec<_>>().join(" OR ");
+    let list = request!(ListWorkflowExecutionsRequest, query: query.clone(), page_size: 2);
+    assert_eq!(
+        pages!(client.list_workflow_executions(list).executions),
+        [2, 1]
+    );
+    let count = wire::CountWorkflowExecutionsRequest {
+        namespace: "default".into(),
+        query: query.clone(),
+    };
+    let counted = client.count_workflow_executions(count).await.unwrap();
+    assert_eq!(counted.into_inner().count, 3);
+
+    let longer = termination("job", &format!("{query} OR WorkflowId = '0'"));
+    let refused = client.start_batch_operation(longer).await.unwrap_err();
+    assert_eq!(refused.code(), Code::InvalidArgument);
+    assert!(refused.message().contains("10000 conditions"));
+    client
+        .start_batch_operation(termination("job", &query))
+        .await
+        .unwrap();
+    wait_for_job(&mut client, "job", BatchOperationState::Completed, 3).await;
+    drop(client);
+    node.stop().await;
+}
+
+#[tokio::test]
+async fn a_job_with_a_rate_near_zero_is_only_slow() {
+    let dir = tempfile::tempdir().unwrap();
+    let (node, mut client) = start(dir.path(), None).await;
+    let [mut slow, next] = ["slow", "next"].map(|job| termination(job, "WorkflowType = 'T'"));
+    slow.max_operations_per_second = 1e-20;
+    client.start_batch_operation(slow).await.unwrap();
+    wait_for_job(&mut client, "slow", BatchOperationState::Running, 1).await;
+    let refused = client.start_batch_operation(next.clone()).await;
+    assert_eq!(refused.unwrap_err().code(), Code::ResourceExhausted);
+    let stop = request!(StopBatchOperationRequest, job_id: "slow".into(), reason: "r".into());
+    client.stop_batch_operation(stop).await.unwrap();
+    client.start_batch_operation(next).await.unwrap();
+    wait_for_job(&mut client, "next", BatchOperationState::Completed, 3).await;
+    drop(client);
+    node.stop().await;
+}

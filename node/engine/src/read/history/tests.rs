@@ -5,6 +5,7 @@ use crate::read::memory::Memory;
 use crate::read::{resolve, target};
 use crate::reply::Refusal;
 use crate::tables::BranchPart;
+use prost::Message;
 use steadfast_proto::temporal::common::v1 as common;
 use steadfast_proto::temporal::taskqueue::v1::TaskQueue;
 use steadfast_proto::temporal::workflowservice::v1 as wire;

@@ -43,6 +43,9 @@ mod worker_list;
 mod workflow_options;
 mod workflow_task;
 
+#[doc(hidden)]
+pub use forward::fuzz;
+
 pub use admin::{Admin, AdminError, BackupStream};
 
 use self::admin::AdminApi;

@@ -19,6 +19,8 @@ mod bootstrap;
 mod config;
 mod encoding;
 mod exchange;
+#[doc(hidden)]
+pub mod fuzz;
 mod handshake;
 mod inbound;
 mod leadership;

@@ -8,6 +8,7 @@
 mod body;
 mod channels;
 mod count;
+pub mod fuzz;
 mod malformed;
 mod method;
 

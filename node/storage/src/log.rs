@@ -12,6 +12,8 @@
 
 mod entries;
 mod fault;
+#[doc(hidden)]
+pub mod fuzz;
 mod options;
 mod read;
 mod record;

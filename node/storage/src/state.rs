@@ -13,6 +13,8 @@ mod digest;
 mod fault;
 mod feed;
 mod files;
+#[doc(hidden)]
+pub mod fuzz;
 mod gaps;
 mod index;
 mod keeper;

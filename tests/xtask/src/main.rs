@@ -4,6 +4,7 @@ mod bench;
 mod dist;
 mod document;
 mod example;
+mod fuzz;
 mod golden;
 mod jepsen;
 mod licences;
@@ -101,6 +102,8 @@ enum Command {
     Golden(golden::GoldenArgs),
     /// Apply random mutations to the engine, and check its invariants
     ModelCheck(steps::ModelCheckArgs),
+    /// Run each parser's fuzz target for ten minutes under a memory cap; needs cargo-fuzz
+    Fuzz(fuzz::FuzzArgs),
     /// Simulate whole clusters under faults, each from a seed
     #[command(disable_help_flag = true)]
     Sim(Arguments),
@@ -142,6 +145,7 @@ fn main() -> ExitCode {
         Command::RunTests => run_tests::run(),
         Command::Lint => steps::lint(),
         Command::Fix => steps::fix(),
+        Command::Fuzz(args) => fuzz::run(&args),
         Command::Golden(args) => golden::run(&args),
         Command::ModelCheck(args) => steps::model_check(args),
         Command::Bench {

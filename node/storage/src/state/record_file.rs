@@ -45,7 +45,7 @@ pub(crate) struct FileHeader {
 }
 
 impl FileHeader {
-    fn encode(&self) -> Vec<u8> {
+    pub(super) fn encode(&self) -> Vec<u8> {
         let mut bytes = Vec::with_capacity(HEADER_BYTES);
         bytes.extend_from_slice(MAGIC);
         bytes.push(match self.kind {

@@ -1,6 +1,9 @@
 //! Makes what people install: one static program with its checksum, a Debian package, and a container
 //! file.
 
+#[cfg(test)]
+mod tests;
+
 use crate::program::{run_build, run_in};
 use crate::{root, say, target_dir};
 use std::fs;
@@ -24,12 +27,15 @@ const UNIT: &str = "\
 Description=Steadfast node
 After=network-online.target
 Wants=network-online.target
+StartLimitIntervalSec=0
 
 [Service]
 ExecStart=/usr/bin/steadfast server --config /etc/steadfast/steadfast.toml
 DynamicUser=yes
 StateDirectory=steadfast
 Restart=always
+RestartSec=2
+LimitNOFILE=524288
 TimeoutStopSec=90
 
 [Install]
@@ -81,16 +87,25 @@ fn build() -> Result<std::path::PathBuf, String> {
         .args(["build", "--profile", "dist", "--locked", "-p", "steadfast"])
         // With `--target`, macros and build scripts are built without these flags.
         .args(["--target", host])
-        .env("RUSTFLAGS", "-C target-feature=+crt-static")
+        .env("CARGO_ENCODED_RUSTFLAGS", static_flags().join("\x1f"))
         .current_dir(root());
     run_build(command)?;
     Ok(target_dir().join(host).join("dist/steadfast"))
 }
 
+/// Returns rustc's flags for a static program. The linker is a C compiler, so it takes a source file.
+fn static_flags() -> [String; 2] {
+    let resolver = root().join("tests/xtask/src/dist/resolver.c");
+    [
+        "-Ctarget-feature=+crt-static".to_owned(),
+        format!("-Clink-arg={}", resolver.display()),
+    ]
+}
+
 fn version(program: &Path) -> Result<String, String> {
     let program = program.display().to_string();
     let said = run_in(&root(), &program, &["--version"])?;
-    let version = said.split_whitespace().last();
+    let version = said.split_whitespace().nth(1);
     version
         .map(str::to_owned)
         .ok_or_else(|| "the program does not say its version".to_owned())

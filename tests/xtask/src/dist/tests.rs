@@ -1,0 +1,85 @@
+use super::*;
+use crate::jepsen::SKIPPED;
+
+/// Returns the lines of a section in a unit or a manifest.
+fn section<'text>(text: &'text str, heading: &str) -> Vec<&'text str> {
+    let lines = text.lines().skip_while(|line| *line != heading).skip(1);
+    lines.take_while(|line| !line.is_empty()).collect()
+}
+
+#[test]
+fn systemd_never_gives_up_a_node_that_ends_quickly() {
+    assert!(section(UNIT, "[Unit]").contains(&"StartLimitIntervalSec=0"));
+    let service = section(UNIT, "[Service]");
+    assert!(service.contains(&"Restart=always") && service.contains(&"RestartSec=2"));
+}
+
+#[test]
+fn the_unit_allows_many_connections() {
+    assert!(section(UNIT, "[Service]").contains(&"LimitNOFILE=524288"));
+}
+
+/// `dist` inherits the exceptions of `release`.
+#[test]
+fn each_package_that_handles_requests_is_optimised() {
+    let others = [
+        "clap_builder",
+        "prost-reflect",
+        "regex-automata",
+        "regex-syntax",
+        "toml",
+        "tonic-reflection",
+        "steadfast-examples",
+    ];
+    let manifest = include_str!("../../../../Cargo.toml");
+    let dist = section(manifest, "[profile.dist.package]");
+    let mut slow = section(manifest, "[profile.release.package]");
+    slow.retain(|line| !dist.contains(&line.replace("= 0", "= 3").as_str()));
+    let slow: Vec<_> = slow
+        .iter()
+        .filter_map(|line| line.split(' ').next())
+        .collect();
+    assert_eq!(slow, others);
+}
+
+#[test]
+fn a_static_program_resolves_names_without_the_machine_s_modules() {
+    const PROGRAM: &str = r#"fn main() {
+        let found = std::net::ToSocketAddrs::to_socket_addrs("node-a:7234");
+        print!("{}", found.unwrap().next().unwrap());
+    }"#;
+    let machine = tempfile::tempdir().expect("a folder");
+    let machine = machine.path();
+    if let Err(why) = run_in(machine, "unshare", &["--map-root-user", "--net", "true"]) {
+        say(&format!("{SKIPPED} names in a static program: {why}"));
+        return;
+    }
+    fs::create_dir(machine.join("etc")).expect("a folder");
+    for (file, text) in [
+        ("resolve.rs", PROGRAM),
+        ("etc/hosts", "127.0.0.7 node-a\n"),
+        ("etc/nsswitch.conf", "hosts: myhostname\n"),
+    ] {
+        fs::write(machine.join(file), text).expect("a file");
+    }
+    let resolve = |flags: &[String]| {
+        let mut rustc = Command::new("rustc");
+        rustc
+            .arg(machine.join("resolve.rs"))
+            .arg("--out-dir")
+            .arg(machine)
+            .args(flags);
+        run_build(rustc).expect("the program builds");
+        run_in(
+            machine,
+            "unshare",
+            &["--map-root-user", "--net", "--root=.", "/resolve"],
+        )
+    };
+    let flags = static_flags();
+    assert_eq!(resolve(&flags).as_deref(), Ok("127.0.0.7:7234"));
+    assert!(
+        resolve(&flags[..1]).is_err(),
+        "glibc alone needs the module"
+    );
+}

@@ -108,3 +108,27 @@ fn read_answer(answer: Answer) -> bool {
         Answer::Exchange(_) | Answer::Failed(_) | Answer::Join(_) => true,
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_entry_with_the_greatest_index_is_refused() {
+        let append = |index: u64| proto::Append {
+            vote: Some(proto::Vote::default()),
+            prev: Some(proto::LogId {
+                index: index - 1,
+                ..Default::default()
+            }),
+            entries: vec![proto::Entry {
+                index,
+                payload: vec![0].into(),
+                ..Default::default()
+            }],
+            ..Default::default()
+        };
+        assert!(read_append(append(u64::MAX - 1)));
+        assert!(!read_append(append(u64::MAX)));
+    }
+}

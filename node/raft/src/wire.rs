@@ -89,8 +89,10 @@ pub(crate) fn append_from(append: proto::Append) -> Result<AppendEntriesRequest<
         .prev
         .as_ref()
         .map_or(0, |prev| prev.index.saturating_add(1));
+    let end = first.checked_add(append.entries.len() as u64);
+    let end = end.ok_or_else(|| LinkError::Protocol("entries beyond the greatest index".into()))?;
     let mut entries = Vec::with_capacity(append.entries.len());
-    for (expected, entry) in (first..).zip(append.entries) {
+    for (expected, entry) in (first..end).zip(append.entries) {
         if entry.index != expected {
             return Err(LinkError::Protocol(format!(
                 "entry {} where {expected} follows",

@@ -374,6 +374,9 @@ impl Recovering {
                         position.index
                     ));
                 }
+                if position.index == u64::MAX {
+                    return Err("an entry has an index that no entry can follow".into());
+                }
                 let offset = u32::try_from(end.offset).map_err(|error| error.to_string())?;
                 let payload = Bytes::copy_from_slice(payload);
                 self.entries

@@ -244,6 +244,7 @@ pub(crate) struct RecordReader {
     end: u64,
     block: Bytes,
     count: u64,
+    last_key: Option<Key>,
     peeked: Option<RawChange>,
     read: u64,
 }
@@ -267,6 +268,7 @@ impl RecordReader {
             end: len,
             block: Bytes::new(),
             count: 0,
+            last_key: None,
             peeked: None,
             read: 0,
         };
@@ -322,6 +324,13 @@ impl RecordReader {
                 .is_some_and(|value| value.len() > MAX_VALUE_BYTES)
         {
             return Err(self.damaged("a record is too long"));
+        }
+        if self
+            .last_key
+            .replace(key.clone())
+            .is_some_and(|last| last >= key)
+        {
+            return Err(self.damaged("its keys do not ascend"));
         }
         self.count += 1;
         self.read += (key.len() + value.as_ref().map_or(0, Bytes::len)) as u64;

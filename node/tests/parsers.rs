@@ -12,7 +12,7 @@ use rand::{Rng, SeedableRng};
 use targets::Target;
 
 /// Inputs for each target.
-const INPUTS: u32 = 3_000;
+const INPUTS: u32 = 20_000;
 
 /// Pieces that random bytes rarely form.
 const EDGES: &[&[u8]] = &[

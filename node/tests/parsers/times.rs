@@ -1,8 +1,9 @@
 //! Parses cron lines, calendars, time zones and durations, and computes times with them.
 
 use steadfast_engine::Timestamp;
+use steadfast_engine::budget::Budget;
 use steadfast_engine::cron::{Cron, ZoneData};
-use steadfast_engine::schedule::spec::{Spec, canonical};
+use steadfast_engine::schedule::spec::{Search, Spec, canonical};
 use steadfast_engine::time::Span;
 use steadfast_proto::temporal::schedule::v1::{CalendarSpec, ScheduleSpec};
 
@@ -46,6 +47,7 @@ pub(super) const CALENDARS: &[&str] = &[
     "1;*/5;1-3,7;2-30/3;January-nov;2025-2030;mon-7",
     "0/2;;;29;Feb;2028/4;1-7/2",
     "*;*;*",
+    "0-58;*;0-22;*;*;*;*",
 ];
 
 /// Semicolons separate the fields.
@@ -62,10 +64,38 @@ pub(super) fn calendar(fields: &str) -> bool {
         day_of_week: next(),
         comment: next(),
     };
+    exclusion(calendar.clone());
     spec(ScheduleSpec {
         calendar: vec![calendar],
         ..Default::default()
     })
+}
+
+/// Checks that a search in small steps passes an exclusion as a search in one piece does.
+#[expect(deprecated, reason = "older SDKs send exclusions as text")]
+fn exclusion(calendar: CalendarSpec) {
+    let end = NOW.after(Span::seconds(200_000));
+    let given = ScheduleSpec {
+        cron_string: vec!["CRON_TZ=Asia/Kolkata @every 1009s".to_owned()],
+        exclude_calendar: vec![calendar],
+        end_time: Some(end.to_proto()),
+        ..Default::default()
+    };
+    let Ok(spec) = Spec::new(&given, ZoneData::Of2026) else {
+        return;
+    };
+    let mut after = NOW;
+    let found = loop {
+        match spec.search(after, end, "seed", &Budget::new(1)) {
+            Search::Found(time) => break Some(time),
+            Search::End => break None,
+            Search::NoneUntil(until) => {
+                assert!(until > after);
+                after = until;
+            }
+        }
+    };
+    assert_eq!(found, spec.next(NOW, "seed"));
 }
 
 /// Returns a TZif file with one change, in January 2025, and a yearly rule after it.

@@ -166,22 +166,7 @@ async fn act(args: ClusterArgs) -> Result<(), Failure> {
             quarantine::act(action, leader_of(&mut near, &status).await?, args.output).await
         }
         Action::Add(add) => {
-            let member = admin::Member {
-                id: add.member,
-                raft_address: add.member_raft_address,
-                ..admin::Member::default()
-            };
-            let request = admin::AddMemberRequest {
-                member: Some(member),
-            };
-            let mut leader = leader_of(&mut near, &status).await?;
-            change(leader.add_member(request)).await?;
-            let id = add.member;
-            done(
-                args.output,
-                &format!("node {id} is a learner; next: steadfast cluster promote --member {id}"),
-                &serde_json::json!({"id": id, "role": "learner"}),
-            )
+            add_member(leader_of(&mut near, &status).await?, add, args.output).await
         }
         Action::Promote(MemberArgs { member }) => {
             let mut leader = leader_of(&mut near, &status).await?;
@@ -220,6 +205,24 @@ async fn act(args: ClusterArgs) -> Result<(), Failure> {
             transfer_leader(&mut leader, to, to == status.leader, args.output).await
         }
     }
+}
+
+async fn add_member(mut leader: Admin, add: AddArgs, output: Output) -> Result<(), Failure> {
+    let member = admin::Member {
+        id: add.member,
+        raft_address: add.member_raft_address,
+        ..admin::Member::default()
+    };
+    let request = admin::AddMemberRequest {
+        member: Some(member),
+    };
+    change(leader.add_member(request)).await?;
+    let id = add.member;
+    done(
+        output,
+        &format!("node {id} is a learner; next: steadfast cluster promote --member {id}"),
+        &serde_json::json!({"id": id, "role": "learner"}),
+    )
 }
 
 async fn transfer_leader(

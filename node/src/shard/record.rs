@@ -54,8 +54,13 @@ impl state::Record for StateRecord {
                 512 + request.map_or(0, |request| request.0.encoded_len())
             }
             Record::Message(message) => 1_024 + message.payload_bytes(),
-            Record::Activity(_)
-            | Record::Child(_)
+            Record::Activity(activity) => {
+                let details = activity.heartbeat_details.as_ref();
+                1_024
+                    + activity.scheduled.encoded_len()
+                    + details.map_or(0, |details| details.encoded_len())
+            }
+            Record::Child(_)
             | Record::External(_)
             | Record::BatchProgress(_)
             | Record::QueueConfig(_)

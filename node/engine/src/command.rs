@@ -31,7 +31,7 @@ use crate::event::{Attributes as EventAttributes, NewEvent};
 use crate::execution::{Execution, NextRun};
 use crate::reply::{Fault, Refusal, Stop};
 use crate::tables::Namespace;
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use steadfast_proto::temporal::command::v1::Command;
 use steadfast_proto::temporal::command::v1::command::Attributes;
 use steadfast_proto::temporal::enums::v1::{CommandType, WorkflowTaskFailedCause};
@@ -60,10 +60,46 @@ pub(crate) struct Completion<'a> {
     pub(crate) initiated_children: BTreeSet<String>,
     /// The next run of the chain, opened after this run is finished.
     pub(crate) next_run: Option<NextRun>,
-    /// Indexes of the request's messages that are already applied.
-    pub(crate) taken_messages: BTreeSet<usize>,
+    /// The indexes of the request's messages that are not applied yet, by id.
+    pub(crate) open_messages: BTreeMap<&'a str, VecDeque<usize>>,
+    /// The bytes of the run's memo, once a command has changed it.
+    pub(crate) memo_bytes: Option<usize>,
+    /// Activities whose closing event is known to wait in the buffer.
+    pub(crate) ended_activities: BTreeSet<i64>,
     /// Ids of the updates that this completion answers.
     pub(crate) answered_updates: BTreeSet<String>,
+}
+
+impl<'a> Completion<'a> {
+    pub(crate) fn new(
+        execution: &Execution<'_, '_>,
+        namespace: &'a Namespace,
+        request: &'a RespondWorkflowTaskCompletedRequest,
+        completed_event_id: i64,
+    ) -> Self {
+        let mut open_messages = BTreeMap::<&str, VecDeque<usize>>::new();
+        for (index, message) in request.messages.iter().enumerate() {
+            open_messages
+                .entry(&message.id)
+                .or_default()
+                .push_back(index);
+        }
+        Self {
+            request,
+            namespace,
+            completed_event_id,
+            eager_activities: Vec::new(),
+            unhandled_events: execution.run.buffered_count,
+            scheduled_activities: Vec::new(),
+            needs_task: request.force_create_new_workflow_task,
+            initiated_children: BTreeSet::new(),
+            next_run: None,
+            open_messages,
+            memo_bytes: None,
+            ended_activities: BTreeSet::new(),
+            answered_updates: BTreeSet::new(),
+        }
+    }
 }
 
 /// Fields of a command besides its attributes.

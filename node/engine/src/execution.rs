@@ -79,6 +79,8 @@ pub struct Execution<'set, 'tables> {
     pub(crate) leaves_parent: bool,
     /// A reset ends this run, and the new run reports to the schedule.
     pub(crate) leaves_schedule: bool,
+    /// The number of paused activities of each type, once this change has counted them.
+    paused_types: Option<std::collections::BTreeMap<String, usize>>,
 }
 
 impl<'set, 'tables> Execution<'set, 'tables> {
@@ -106,6 +108,7 @@ impl<'set, 'tables> Execution<'set, 'tables> {
             leaves_children,
             leaves_parent,
             leaves_schedule,
+            paused_types: None,
         }
     }
 

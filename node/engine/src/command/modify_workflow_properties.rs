@@ -25,22 +25,23 @@ pub(super) fn apply(
         let text = "UpsertedMemo.Fields is not set on ModifyWorkflowPropertiesCommand.";
         return Err(CommandError::bad(cause, text));
     }
+    let stored = &mut execution.run.memo;
+    let mut size = completion.memo_bytes.unwrap_or_else(|| {
+        stored
+            .iter()
+            .map(|(name, value)| name.len() + value.encoded_len())
+            .sum()
+    });
     for (name, payload) in &memo.fields {
-        if removes_attribute(payload) {
-            execution.run.memo.remove(name);
+        let replaced = if removes_attribute(payload) {
+            stored.remove(name)
         } else {
-            execution
-                .run
-                .memo
-                .insert(name.clone(), Proto::detached(payload));
-        }
+            size += name.len() + payload.encoded_len();
+            stored.insert(name.clone(), Proto::detached(payload))
+        };
+        size -= replaced.map_or(0, |value| name.len() + value.encoded_len());
     }
-    let size: usize = execution
-        .run
-        .memo
-        .iter()
-        .map(|(name, value)| name.len() + value.encoded_len())
-        .sum();
+    completion.memo_bytes = Some(size);
     if u64::try_from(size).unwrap_or(u64::MAX) > execution.set.limits().memo_bytes_max {
         let text = "ModifyWorkflowPropertiesCommandAttributes. Memo exceeds size limit.";
         return Err(CommandError::too_large(cause, text));

@@ -5,6 +5,7 @@ use super::{CommandError, Completion};
 use crate::execution::{AnswerError, Execution};
 use crate::reply::Refusal;
 use prost::{Message as _, Name};
+use std::collections::{BTreeSet, VecDeque};
 use steadfast_proto::temporal::command::v1::ProtocolMessageCommandAttributes;
 use steadfast_proto::temporal::enums::v1::WorkflowTaskFailedCause;
 use steadfast_proto::temporal::protocol::v1::Message;
@@ -32,13 +33,11 @@ pub(super) fn apply(
         return Err(CommandError::bad(CAUSE, text));
     }
     let messages = &completion.request.messages;
-    let position = (0..messages.len())
-        .find(|index| messages[*index].id == *id && !completion.taken_messages.contains(index));
-    let Some(index) = position else {
+    let open = completion.open_messages.get_mut(id.as_str());
+    let Some(index) = open.and_then(VecDeque::pop_front) else {
         let text = format!("ProtocolMessageCommand referenced absent message ID {id}");
         return Err(CommandError::bad(CAUSE, text));
     };
-    completion.taken_messages.insert(index);
     apply_message(execution, completion, &messages[index])
 }
 
@@ -48,10 +47,10 @@ pub(crate) fn apply_remaining(
     completion: &mut Completion<'_>,
 ) -> Result<(), CommandError> {
     let messages = &completion.request.messages;
-    for (index, message) in messages.iter().enumerate() {
-        if completion.taken_messages.insert(index) {
-            apply_message(execution, completion, message)?;
-        }
+    let open = std::mem::take(&mut completion.open_messages);
+    let indexes: BTreeSet<usize> = open.into_values().flatten().collect();
+    for index in indexes {
+        apply_message(execution, completion, &messages[index])?;
     }
     Ok(())
 }

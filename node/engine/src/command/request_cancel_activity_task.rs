@@ -38,7 +38,10 @@ pub(super) fn apply(
         Some(pending) if pending.cancel_requested_event_id != 0 => return Err(unknown()),
         Some(_) => {}
         // The activity's closing event is still buffered, so the workflow could not know of it.
-        None if execution.has_buffered_activity_end(scheduled_event_id)? => {}
+        None if completion.ended_activities.contains(&scheduled_event_id) => {}
+        None if execution.has_buffered_activity_end(scheduled_event_id)? => {
+            completion.ended_activities.insert(scheduled_event_id);
+        }
         None => return Err(unknown()),
     }
     let requested = ActivityTaskCancelRequestedEventAttributes {
@@ -64,6 +67,7 @@ pub(super) fn apply(
                 identity,
             )?;
             completion.needs_task = true;
+            completion.ended_activities.insert(scheduled_event_id);
         }
     }
     Ok(())

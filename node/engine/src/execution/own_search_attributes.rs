@@ -4,8 +4,8 @@
 use super::Execution;
 use crate::proto::{Proto, keyword_list_payload};
 use crate::reply::Fault;
-use crate::tables::{Record, keys, wrong_record};
-use std::collections::BTreeSet;
+use crate::tables::{Activity, Record, keys, wrong_record};
+use std::collections::BTreeMap;
 
 const BUILD_IDS: &str = "BuildIds";
 const BINARY_CHECKSUMS: &str = "BinaryChecksums";
@@ -74,23 +74,47 @@ impl Execution<'_, '_> {
     pub(crate) fn note_paused_activities(&mut self) -> Result<(), Fault> {
         let prefix = keys::activity_prefix(&self.run.run);
         let limit = usize::try_from(self.run.pending_activities).unwrap_or(usize::MAX);
-        let mut types = BTreeSet::new();
+        let mut types = BTreeMap::new();
         for (_, record) in self.set.scan_prefix(&prefix, limit, false)? {
             let Record::Activity(activity) = &*record else {
                 return Err(wrong_record(&record));
             };
             let activity_type = activity.scheduled.activity_type.as_ref();
             if let (Some(activity_type), true) = (activity_type, activity.added.pause.is_some()) {
-                types.insert(format!("property:activityType={}", activity_type.name));
+                *types.entry(activity_type.name.clone()).or_default() += 1;
             }
         }
+        self.set_pause_info(&types);
+        self.paused_types = Some(types);
+        Ok(())
+    }
+
+    /// Does the same after the end of a paused activity. One workflow task can cancel thousands, so
+    /// only the first end reads the other activities.
+    pub(crate) fn note_end_of_paused(&mut self, ended: &Activity) -> Result<(), Fault> {
+        let Some(mut types) = self.paused_types.take() else {
+            return self.note_paused_activities();
+        };
+        if let Some(activity_type) = &ended.scheduled.activity_type
+            && let Some(count) = types.get_mut(&activity_type.name)
+        {
+            *count -= 1;
+            if *count == 0 {
+                types.remove(&activity_type.name);
+            }
+        }
+        self.set_pause_info(&types);
+        self.paused_types = Some(types);
+        Ok(())
+    }
+
+    fn set_pause_info(&mut self, types: &BTreeMap<String, usize>) {
         if types.is_empty() {
             self.run.search_attributes.remove(PAUSE_INFO);
         } else {
-            let types: Vec<_> = types.into_iter().collect();
-            self.set_keyword_list(PAUSE_INFO, &types);
+            let entry = |name| format!("property:activityType={name}");
+            self.set_keyword_list(PAUSE_INFO, &types.keys().map(entry).collect::<Vec<_>>());
         }
-        Ok(())
     }
 
     fn set_keyword_list(&mut self, name: &str, values: &[String]) {

@@ -46,10 +46,17 @@ impl Handler for OperateActivities<'_> {
                 execution.check_open()?;
                 let selected = select(&execution, activities)?;
                 execution.leave_no_trace();
-                let mut reply = Reply::Done;
+                let (mut reply, mask) = (Reply::Done, mask_of(self.operation));
                 for activity in selected.into_iter().map(Box::new) {
                     let run_timeout = execution.run.times.run_timeout;
-                    reply = operate(&mut execution, activity, self.operation, run_timeout, None)?;
+                    reply = operate(
+                        &mut execution,
+                        activity,
+                        self.operation,
+                        &mask,
+                        run_timeout,
+                        None,
+                    )?;
                 }
                 execution.note_paused_activities()?;
                 execution.finish()?;
@@ -79,6 +86,14 @@ impl Handler for OperateActivities<'_> {
     }
 }
 
+/// Returns the options that an operation changes.
+fn mask_of(operation: &ActivityOperation) -> Vec<OptionPath> {
+    let ActivityOperation::UpdateOptions { paths, .. } = operation else {
+        return Vec::new();
+    };
+    OptionPath::parse_mask(paths)
+}
+
 fn apply_to_standalone(
     mut execution: ActivityExecution<'_, '_>,
     operation: &ActivityOperation,
@@ -103,6 +118,7 @@ fn apply_to_standalone(
         &mut execution,
         activity,
         operation,
+        &mask_of(operation),
         Span::ZERO,
         first_attempt_at,
     )?;
@@ -181,6 +197,7 @@ fn operate<'tables>(
     owner: &mut impl Owner<'tables>,
     activity: Box<Activity>,
     operation: &ActivityOperation,
+    mask: &[OptionPath],
     run_timeout: Span,
     first_attempt_at: Option<Timestamp>,
 ) -> Result<Reply, Stop> {
@@ -227,19 +244,15 @@ fn operate<'tables>(
         }
         ActivityOperation::UpdateOptions {
             options,
-            paths,
+            paths: _,
             restore_original,
         } => {
             let options = if *restore_original {
                 operate::restore_options(owner, activity)?
             } else {
-                let paths: Vec<_> = paths
-                    .iter()
-                    .filter_map(|path| OptionPath::parse(path))
-                    .collect();
                 let change = operate::Change {
                     given: options,
-                    paths: &paths,
+                    paths: mask,
                     run_timeout,
                     first_attempt_at,
                 };

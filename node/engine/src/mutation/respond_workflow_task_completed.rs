@@ -17,7 +17,6 @@ use crate::tables::{
     LastCompletion, Namespace, StickyQueue, Tables, WorkflowTask, WorkflowTaskKind, WriteSet,
 };
 use crate::time::{Span, Timestamp};
-use std::collections::BTreeSet;
 use steadfast_proto::temporal::command::v1::ScheduleActivityTaskCommandAttributes;
 use steadfast_proto::temporal::command::v1::command::Attributes as Command;
 use steadfast_proto::temporal::deployment::v1::WorkerDeploymentVersion;
@@ -244,19 +243,7 @@ fn complete(
         remember_worker(&mut execution, request, completed_event_id);
         completed_event_id
     };
-    let mut completion = Completion {
-        request,
-        namespace,
-        completed_event_id,
-        eager_activities: Vec::new(),
-        unhandled_events: execution.run.buffered_count,
-        scheduled_activities: Vec::new(),
-        needs_task: request.force_create_new_workflow_task,
-        initiated_children: BTreeSet::new(),
-        next_run: None,
-        taken_messages: BTreeSet::new(),
-        answered_updates: BTreeSet::new(),
-    };
+    let mut completion = Completion::new(&execution, namespace, request, completed_event_id);
     for command in &request.commands {
         if execution.set.is_full() {
             let text = "the workflow task completion has too many commands".to_owned();

@@ -9,6 +9,7 @@ use crate::read::queue;
 use crate::reply::{Refusal, Reply, Stop};
 use crate::tables::{Record, WriteSet, keys};
 use crate::time::Timestamp;
+use std::collections::BTreeSet;
 use steadfast_proto::temporal::enums::v1::TaskQueueType;
 use steadfast_proto::temporal::taskqueue::v1::{ConfigMetadata, RateLimitConfig, TaskQueueConfig};
 use steadfast_proto::temporal::workflowservice::v1::UpdateTaskQueueConfigRequest;
@@ -90,6 +91,7 @@ pub fn changed(
         }
         *stored = Some(limit(update, &request.identity, now));
     }
+    let unset: BTreeSet<&String> = request.unset_fairness_weight_overrides.iter().collect();
     for (key, weight) in &request.set_fairness_weight_overrides {
         if key.is_empty() || key.len() > FAIRNESS_KEY_BYTES_MAX {
             return invalid(format!(
@@ -101,7 +103,7 @@ pub fn changed(
                 "invalid fairness weight weight for key \"{key}\": must be greater than zero"
             ));
         }
-        if request.unset_fairness_weight_overrides.contains(key) {
+        if unset.contains(key) {
             return invalid(format!("fairness key {key:?} is both set and unset"));
         }
         let weights = &mut config.fairness_weight_overrides;

@@ -29,10 +29,22 @@ impl Handler for UpdateWorkflowExecutionOptions<'_> {
         execution.check_open()?;
         let before = options(&execution.run);
         let mut after = before.clone();
-        let given = request.workflow_execution_options.clone();
+        let given = request
+            .workflow_execution_options
+            .clone()
+            .unwrap_or_default();
         let paths = request.update_mask.iter().flat_map(|mask| &mask.paths);
+        // Of a repeated path only the last counts, which overwrites the others.
+        let mut distinct = Vec::new();
         for path in paths {
-            change(&mut after, &given.clone().unwrap_or_default(), path)?;
+            if !distinct.contains(&path) {
+                change(&mut before.clone(), &given, path)?;
+            }
+            distinct.retain(|earlier| *earlier != path);
+            distinct.push(path);
+        }
+        for path in distinct {
+            change(&mut after, &given, path)?;
         }
         priority::validate(after.priority.as_ref()).map_err(Refusal::InvalidArgument)?;
         if after != before {

@@ -52,7 +52,7 @@ impl<'tables> Owner<'tables> for Execution<'_, 'tables> {
         let attributes = write_end(self, activity, end)?;
         forget(self, activity);
         if activity.added.pause.is_some() {
-            self.note_paused_activities()?;
+            self.note_end_of_paused(activity)?;
         }
         if is_cancel && !was_started {
             // The event is buffered, so that it follows the events of the other commands.

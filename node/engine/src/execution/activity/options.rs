@@ -163,9 +163,20 @@ impl OptionPath {
         })
     }
 
+    /// Reads a field mask. Of a repeated path only the last stays, which overwrites the others.
+    pub(crate) fn parse_mask(paths: &[String]) -> Vec<Self> {
+        let mut parsed = Vec::new();
+        for path in paths.iter().filter_map(|path| Self::parse(path)) {
+            parsed.retain(|earlier| *earlier != path);
+            parsed.push(path);
+        }
+        parsed
+    }
+
     /// Copies this option from one set of options to another.
     fn copy(self, from: &ActivityOptions, to: &mut ActivityOptions) {
-        let retry = from.retry_policy.clone().unwrap_or_default();
+        let unset = RetryPolicy::default();
+        let retry = from.retry_policy.as_ref().unwrap_or(&unset);
         let priority = from.priority.clone().unwrap_or_default();
         match self {
             Self::TaskQueue => to.task_queue.clone_from(&from.task_queue),
@@ -277,4 +288,19 @@ pub(super) fn set_options(activity: &mut Activity, options: &ActivityOptions) {
     scheduled.task_queue.clone_from(&options.task_queue);
     scheduled.retry_policy.clone_from(&options.retry_policy);
     scheduled.priority.clone_from(&options.priority);
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_repeated_path_counts_once_at_its_last_place() {
+        let paths = ["priority", "priority.priority_key", "unknown", "priority"].repeat(5_000);
+        let paths: Vec<String> = paths.into_iter().map(str::to_owned).collect();
+        assert_eq!(
+            OptionPath::parse_mask(&paths),
+            [OptionPath::PriorityKey, OptionPath::Priority]
+        );
+    }
 }

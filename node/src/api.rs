@@ -23,6 +23,7 @@ mod history;
 mod message;
 mod namespace;
 mod operator_service;
+mod oversize;
 mod page;
 mod quarantine;
 mod route;
@@ -266,6 +267,16 @@ impl Api {
     /// Returns the limits in force on this node.
     pub(crate) fn limits(&self) -> Result<Limits, Status> {
         namespaces::limits(&self.shard.view()).map_err(|fault| status::convert_fault(&fault))
+    }
+
+    /// Refuses the bytes of a request with too many elements, or with an id that is too long.
+    pub(crate) fn check_size(&self, method: &str, request: &[u8]) -> Result<(), Status> {
+        let id_bytes_max = || {
+            let limit = self.limits().unwrap_or_default().id_length_max;
+            usize::try_from(limit).unwrap_or(usize::MAX)
+        };
+        oversize::check(method, request, &id_bytes_max)
+            .map_err(|why| status::invalid(why.to_string()))
     }
 
     /// Returns a view that contains everything that was acknowledged before the call.

@@ -17,7 +17,7 @@ pub(crate) use fairness::FairnessSettings;
 pub(crate) use rates::TaskRates;
 
 use crate::queries::QueryTask;
-use crate::shard::{Poll, Polled};
+use crate::shard::{Poll, Polled, Unavailable};
 use fairness::FairBacklog;
 use line::{Line, POLLER_RETENTION, Waiter};
 use parking_lot::{Mutex, MutexGuard};
@@ -35,6 +35,8 @@ const POLLS_MAX: usize = 20_000;
 const POLLS_OF_QUEUE_MAX: usize = 5_000;
 /// Limits the queries of one queue that wait for a poll.
 const QUERIES_OF_QUEUE_MAX: usize = 1_000;
+/// Above this number of queues, the pollers of idle queues are forgotten after [`rates::WINDOW`].
+const LINES_MAX: usize = 50_000;
 /// A poll with less time left is not reserved: an unused reservation could hold it past its deadline.
 const RESERVED_LEFT: Duration = Duration::from_secs(2);
 /// A sticky queue without a poll for this long is abandoned. A new leader waits this long before it
@@ -98,6 +100,8 @@ struct State {
     unattended: BTreeSet<QueueKey>,
     /// Tasks per second of the queues that operators have limited.
     limits: BTreeMap<QueueKey, f64>,
+    /// The lines with a rate limit, of the queue or of its fairness keys.
+    limited: BTreeSet<QueueKey>,
     /// Whether the fairness keys of all queues take turns.
     is_fair: bool,
     /// The queues whose fairness keys operators have configured.
@@ -117,23 +121,32 @@ impl Matching {
     }
 
     /// Puts a poll into its line. The receiver gets a task or a query, or fails when the office
-    /// ends. Returns `None` when too many polls wait.
+    /// ends. Fails when too many polls wait.
     pub(crate) fn register(
         &self,
         poll: &Poll,
         deadline: Instant,
         seen: Timestamp,
-    ) -> Option<oneshot::Receiver<Polled>> {
+    ) -> Result<oneshot::Receiver<Polled>, Unavailable> {
         let mut state = self.lock();
         if state.waiting + state.held.len() >= POLLS_MAX {
-            return None;
+            return Err(Unavailable::Full(POLLS_MAX, "waiting polls"));
         }
         let limit = state.limits.get(&poll.queue).copied();
+        // NaN and negative rates count as zero. They would leave a debt that no later rate pays off.
+        let limit = limit.or(poll.tasks_per_second.map(|rate| rate.max(0.0)));
+        let is_limited = limit.is_some() || state.limits_keys(&poll.queue);
+        if is_limited && !state.limited.contains(&poll.queue) {
+            state.limited.insert(poll.queue.clone());
+        }
         let line = state.lines.entry(poll.queue.clone()).or_default();
         if line.waiting.len() >= POLLS_OF_QUEUE_MAX {
-            return None;
+            return Err(Unavailable::Full(
+                POLLS_OF_QUEUE_MAX,
+                "waiting polls of a task queue",
+            ));
         }
-        line.limit_rate(limit.or(poll.tasks_per_second));
+        line.limit_rate(limit);
         line.see(&poll.identity, &poll.worker, seen);
         let (answer, answered) = oneshot::channel();
         let waiter = Waiter {
@@ -144,7 +157,7 @@ impl Matching {
             answer,
         };
         let Some(mut waiter) = line.give_query(waiter) else {
-            return Some(answered);
+            return Ok(answered);
         };
         // A client repeats its poll after a broken connection: the newer call replaces the older.
         if let Some(at) = line.waiting.iter().position(|other| other.poll == poll.id) {
@@ -153,7 +166,7 @@ impl Matching {
             line.waiting.push_back(waiter);
             state.waiting += 1;
         }
-        Some(answered)
+        Ok(answered)
     }
 
     /// Removes a poll from its line. Returns false when the poll is held or already answered.
@@ -288,26 +301,28 @@ impl Matching {
         Some(waiter.answer.send(Polled::Task(task.clone())).map_err(drop))
     }
 
-    /// Gives a query to the next poll of a queue, or keeps the query until a poll comes. Returns
-    /// false when too many queries wait.
-    pub(crate) fn offer_query(&self, queue: &QueueKey, mut query: QueryTask) -> bool {
+    /// Gives a query to the next poll of a queue, or keeps the query until a poll comes. Fails
+    /// when too many queries wait.
+    pub(crate) fn offer_query(
+        &self,
+        queue: &QueueKey,
+        query: QueryTask,
+    ) -> Result<(), Unavailable> {
         let mut state = self.lock();
-        loop {
-            let line = state.lines.entry(queue.clone()).or_default();
-            let Some(waiter) = line.waiting.pop_front() else {
-                if line.queries.len() >= QUERIES_OF_QUEUE_MAX {
-                    return false;
-                }
-                line.queries.push_back(query);
-                return true;
-            };
-            state.waiting -= 1;
-            match waiter.answer.send(Polled::Query(query)) {
-                Ok(()) => return true,
-                Err(Polled::Query(back)) => query = back,
-                Err(Polled::Task(_)) => return true,
-            }
+        let line = state.lines.get(queue);
+        if line.is_some_and(|line| line.queries.len() >= QUERIES_OF_QUEUE_MAX) {
+            return Err(Unavailable::Full(
+                QUERIES_OF_QUEUE_MAX,
+                "waiting queries of a task queue",
+            ));
         }
+        state.add_query(queue, query);
+        Ok(())
+    }
+
+    /// Takes back a query whose poll has left. The query was admitted before, so no limit applies.
+    pub(crate) fn return_query(&self, queue: &QueueKey, query: QueryTask) {
+        self.lock().add_query(queue, query);
     }
 
     /// Removes a waiting query. Returns false when a poll has already taken the query.
@@ -359,13 +374,31 @@ impl Matching {
     /// Removes lines without polls, queries, claims, and recent pollers and tasks.
     pub(crate) fn sweep(&self) {
         let mut state = self.lock();
-        state.lines.retain(|_, line| {
+        let is_crowded = state.lines.len() > LINES_MAX;
+        let retention = if is_crowded {
+            rates::WINDOW
+        } else {
+            POLLER_RETENTION
+        };
+        let held: BTreeSet<QueueKey> = state
+            .held
+            .values()
+            .map(|(queue, _)| queue.clone())
+            .collect();
+        state.lines.retain(|queue, line| {
             !line.waiting.is_empty()
                 || !line.queries.is_empty()
                 || line.claims > 0
                 || line.rates.is_recent()
-                || line.polled_within(POLLER_RETENTION)
+                || line.polled_within(retention)
+                || held.contains(queue)
         });
+        let mut limited = std::mem::take(&mut state.limited);
+        limited.retain(|queue| {
+            let line = state.lines.get(queue);
+            line.is_some_and(|line| line.limit().is_some() || state.limits_keys(queue))
+        });
+        state.limited = limited;
         let State {
             lines, backlogs, ..
         } = &mut *state;
@@ -392,6 +425,7 @@ impl Matching {
         };
         if let Some(line) = state.lines.get_mut(queue) {
             line.limit_rate(per_second);
+            state.limited.insert(queue.clone());
         }
     }
 
@@ -399,9 +433,13 @@ impl Matching {
     pub(crate) fn reopened(&self) -> Vec<QueueKey> {
         let mut state = self.lock();
         let State {
-            lines, backlogs, ..
+            lines,
+            backlogs,
+            limited,
+            ..
         } = &mut *state;
-        let reopened = lines.iter_mut().filter_map(|(queue, line)| {
+        let reopened = limited.iter().filter_map(|queue| {
+            let line = lines.get_mut(queue)?;
             let backlog = backlogs.get(queue);
             let has_key = line.may_claim() && backlog.is_some_and(FairBacklog::is_reopened);
             (has_key || line.is_reopened()).then(|| queue.clone())
@@ -460,6 +498,18 @@ impl Matching {
 }
 
 impl State {
+    fn add_query(&mut self, queue: &QueueKey, mut query: QueryTask) {
+        let line = self.lines.entry(queue.clone()).or_default();
+        while let Some(waiter) = line.waiting.pop_front() {
+            self.waiting -= 1;
+            match waiter.answer.send(Polled::Query(query)) {
+                Ok(()) | Err(Polled::Task(_)) => return,
+                Err(Polled::Query(back)) => query = back,
+            }
+        }
+        line.queries.push_back(query);
+    }
+
     /// See [`Matching::give_back`].
     fn give_back(&mut self, poll: PollId) -> Option<QueueKey> {
         let (queue, waiter) = self.held.remove(&poll)?;

@@ -58,14 +58,15 @@ pub(crate) async fn run(core: &Core, office: &Office) {
     let mut walk = Walk::default();
     let mut began_at = core.telemetry.proposals.get();
     loop {
-        let mut messages = match resume::outbox(&core.view(), after, DELIVERED_MAX) {
-            Ok(messages) => messages,
-            Err(fault) => {
-                tracing::error!(%fault, "the outbox cannot be read");
-                sleep(PAUSE).await;
-                continue;
-            }
-        };
+        let mut messages =
+            match resume::outbox(&core.view(), after, core.sizes.batch(DELIVERED_MAX)) {
+                Ok(messages) => messages,
+                Err(fault) => {
+                    tracing::error!(%fault, "the outbox cannot be read");
+                    sleep(PAUSE).await;
+                    continue;
+                }
+            };
         if planted(Bug::OutboxLostWithLeader) {
             messages.retain(|message| !lost.contains(message));
         }

@@ -70,8 +70,7 @@ pub(crate) async fn query(
     let buffered_max = buffered_max(&shard.view());
     let mut pending = shard
         .as_leader(|office| office.queries.0.register(run, query))
-        .ok_or(Unavailable::NotLeader)?
-        .ok_or(QueryError::BufferFull)?;
+        .ok_or(Unavailable::NotLeader)??;
     loop {
         let run = read_run(shard, pending.ticket.run())?;
         let has_state = run.last_completed_started_event_id > 0;
@@ -219,7 +218,7 @@ async fn query_directly(
     if let Some(sticky) = &run.sticky {
         let queue = queue(&sticky.name);
         let patience = Duration::from_nanos(sticky.schedule_to_start.0.max(0).cast_unsigned());
-        if has_worker(shard, &queue)? && offer(&queue, pending.ticket.task()) == Some(true) {
+        if has_worker(shard, &queue)? && offer(&queue, pending.ticket.task()) == Some(Ok(())) {
             let offer = Offer {
                 shard,
                 queue: &queue,
@@ -232,11 +231,7 @@ async fn query_directly(
         }
     }
     let queue = queue(&run.task_queue);
-    match offer(&queue, pending.ticket.task()) {
-        Some(true) => {}
-        Some(false) => return Err(Unavailable::Overloaded.into()),
-        None => return Err(Unavailable::NotLeader.into()),
-    }
+    offer(&queue, pending.ticket.task()).ok_or(Unavailable::NotLeader)??;
     let _offer = Offer {
         shard,
         queue: &queue,

@@ -30,6 +30,7 @@ mod pending;
 mod poll;
 mod propose;
 mod read;
+mod recent;
 mod record;
 mod soundness;
 mod unavailable;
@@ -105,7 +106,7 @@ pub(crate) struct Core {
     pub(crate) time: ClusterTime,
     entropy: Arc<dyn Entropy>,
     seed: Seed,
-    sizes: Sizes,
+    pub(crate) sizes: Sizes,
     may_block: bool,
     pub(crate) readers: Readers,
     pub(crate) telemetry: Telemetry,
@@ -241,7 +242,7 @@ impl Shard {
     /// `deadline`. Returns the view of that moment.
     ///
     /// # Errors
-    /// [`Unavailable::Overloaded`] when too many calls wait.
+    /// [`Unavailable::Full`] when too many calls wait.
     pub async fn run_changed(
         &self,
         run: &RunRef,
@@ -261,7 +262,7 @@ impl Shard {
     /// of the run. Returns the last view.
     ///
     /// # Errors
-    /// [`Unavailable::Overloaded`] when too many calls wait.
+    /// [`Unavailable::Full`] when too many calls wait.
     pub async fn wait_for_run(
         &self,
         run: &RunRef,

@@ -27,6 +27,8 @@ pub struct Sizes {
     pub merge_max_deltas: usize,
     /// Free bytes of the disk below which the node refuses work that needs more space.
     pub min_free_bytes: u64,
+    /// Lowers the number of items that each loop takes at once: claims, messages, returned tasks.
+    pub batch_max: usize,
 }
 
 impl Default for Sizes {
@@ -41,11 +43,17 @@ impl Default for Sizes {
             merge_min_bytes: state.merge_min_bytes,
             merge_max_deltas: state.merge_max_deltas,
             min_free_bytes: state.min_free_bytes,
+            batch_max: usize::MAX,
         }
     }
 }
 
 impl Sizes {
+    /// Returns the size of a loop's batch, whose limit in production is `usual`.
+    pub(crate) fn batch(&self, usual: usize) -> usize {
+        self.batch_max.clamp(1, usual)
+    }
+
     pub(crate) fn log(&self) -> LogOptions {
         let log = LogOptions::default();
         LogOptions {

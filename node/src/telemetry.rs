@@ -12,7 +12,7 @@ use steadfast_raft::Watchdog;
 
 /// Limits the pairs of method and code that are counted. Temporal's services have far fewer.
 const RPC_KINDS: usize = 4_096;
-/// Limits the namespaces whose calls are counted.
+/// Limits the namespaces with counters of their own. The others share the empty name.
 const NAMESPACES: usize = 1_000;
 
 /// The upper bounds of the duration buckets, in microseconds and as Prometheus shows them. The last
@@ -131,7 +131,9 @@ impl Telemetry {
     /// Counts a finished call of a namespace. `exists` is asked about a name that is new here,
     /// because callers must not choose the names on the metrics page.
     pub fn namespace_rpc(&self, name: &str, code: i32, exists: impl FnOnce(&str) -> bool) {
-        if let Some(codes) = self.namespaces.lock().get_mut(name) {
+        if !name.is_empty()
+            && let Some(codes) = self.namespaces.lock().get_mut(name)
+        {
             *codes.entry(code).or_default() += 1;
             return;
         }
@@ -139,10 +141,13 @@ impl Telemetry {
             return;
         }
         let mut namespaces = self.namespaces.lock();
-        if namespaces.len() < NAMESPACES {
-            let codes = namespaces.entry(name.to_owned()).or_default();
-            *codes.entry(code).or_default() += 1;
-        }
+        let name = if namespaces.len() < NAMESPACES {
+            name
+        } else {
+            ""
+        };
+        let codes = namespaces.entry(name.to_owned()).or_default();
+        *codes.entry(code).or_default() += 1;
     }
 
     /// Writes all counters into a page.
@@ -332,5 +337,15 @@ mod tests {
         }
         let families = page.matches("# TYPE").count();
         assert_eq!(page.matches("# HELP").count(), families, "{page}");
+    }
+
+    #[test]
+    fn namespaces_beyond_the_limit_are_counted_together() {
+        let telemetry = Telemetry::default();
+        for number in 0..NAMESPACES + 2 {
+            telemetry.namespace_rpc(&number.to_string(), 0, |_| true);
+        }
+        let namespaces = telemetry.namespaces.lock();
+        assert_eq!((namespaces.len(), namespaces[""][&0]), (NAMESPACES + 1, 2));
     }
 }

@@ -139,7 +139,7 @@ pub(crate) async fn run(core: &Core, office: &Office) {
         }
         let deletions = deletions
             .into_iter()
-            .take(FIRED_MAX)
+            .take(core.sizes.batch(FIRED_MAX))
             .map(Mutation::DeleteSlice);
         let mutations = firings(core, fires).into_iter().chain(deletions);
         if !propose(core, office, mutations).await {
@@ -159,7 +159,12 @@ fn read_due_items(core: &Core, now: Timestamp) -> Result<Vec<Item>, Fault> {
     {
         return Ok(first);
     }
-    view.scan(&prefix, &prefix_end(&prefix), FIRED_MAX, false)
+    view.scan(
+        &prefix,
+        &prefix_end(&prefix),
+        core.sizes.batch(FIRED_MAX),
+        false,
+    )
 }
 
 /// Returns the mutations that fire due items. An item without one stays due for the next round.

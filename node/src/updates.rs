@@ -16,6 +16,8 @@ use tokio::time::{Instant, timeout_at};
 
 /// Limits the waiting clients of all updates.
 const WAITERS_MAX: usize = 20_000;
+/// The refusal of one more client.
+pub(crate) const FULL: Unavailable = Unavailable::Full(WAITERS_MAX, "calls that wait for updates");
 /// Limits the ends that are kept for one client, which waits for one of the latest.
 const ENDS_MAX: usize = 8;
 /// Limits the wait for the end of an update that is gone from the state: the effect comes slightly later.
@@ -220,4 +222,31 @@ fn find_update(
     };
     let found = find(view, &run, update_id).map_err(broken)?;
     Ok(found.filter(|found| found.sequence == sequence))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn one_client_too_many_is_refused_until_another_leaves() {
+        let updates = Updates::default();
+        let wait = || updates.wait_for(NamespaceNumber(1), "w", "u");
+        let mut waiters: Vec<_> = (0..=WAITERS_MAX).filter_map(|_| wait()).collect();
+        assert_eq!(waiters.len(), WAITERS_MAX);
+        waiters.pop();
+        assert!(wait().is_some());
+    }
+
+    #[test]
+    fn a_client_keeps_the_latest_ends() {
+        let updates = Updates::default();
+        let run = RunRef::workflow(NamespaceNumber(1), "w".into(), 1);
+        let waiter = updates.wait_for(run.namespace, "w", "u").unwrap();
+        for sequence in 0..=ENDS_MAX as u64 {
+            updates.wake_waiters(&run, "u", sequence, Some(UpdateEnd::WorkflowCompleted));
+        }
+        assert!(waiter.end(&run, 0).is_none(), "its caller is told to retry");
+        assert!((1..=ENDS_MAX as u64).all(|sequence| waiter.end(&run, sequence).is_some()));
+    }
 }

@@ -1,6 +1,7 @@
 //! The last heartbeat of each worker. It is part of the leader's office: after a change of leader,
 //! workers appear again with their next heartbeat.
 
+use bytes::Bytes;
 use parking_lot::Mutex;
 use prost::Message;
 use std::collections::BTreeMap;
@@ -18,10 +19,17 @@ const BYTES_MAX: usize = 64 * 1024 * 1024;
 /// Limit of an instance key in bytes. SDKs send UUIDs, and a page token must hold the key.
 const KEY_BYTES_MAX: usize = 1_000;
 
-/// There is no room for another worker's heartbeat.
+/// The memory of an entry besides its key and its heartbeat, in bytes.
+const ENTRY_BYTES: usize = 192;
+
+/// Why a worker is not listed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
-#[error("the heartbeats of all workers exceed {} MiB; this worker is not listed", BYTES_MAX / 1024 / 1024)]
-pub(crate) struct Full;
+pub(crate) enum NotListed {
+    #[error("the heartbeats of all workers exceed {} MiB; this worker is not listed", BYTES_MAX >> 20)]
+    Full,
+    #[error("worker_instance_key exceeds the limit of {KEY_BYTES_MAX} bytes")]
+    LongKey,
+}
 
 /// All workers that send heartbeats.
 #[derive(Debug, Default)]
@@ -35,7 +43,8 @@ struct State {
 
 #[derive(Debug)]
 struct Last {
-    heartbeat: WorkerHeartbeat,
+    /// Stays encoded: the decoded message can be many times larger.
+    heartbeat: Bytes,
     bytes: usize,
     at: Instant,
 }
@@ -61,34 +70,34 @@ impl State {
 
 impl Workers {
     /// Replaces a worker's heartbeat, or removes the worker if it has shut down. A heartbeat without an
-    /// instance key is ignored, as by Temporal, and so is one with a key that is too long.
+    /// instance key is ignored, as by Temporal.
     pub(crate) fn record(
         &self,
         namespace: NamespaceNumber,
         heartbeat: WorkerHeartbeat,
-    ) -> Result<(), Full> {
-        if !(1..=KEY_BYTES_MAX).contains(&heartbeat.worker_instance_key.len()) {
-            return Ok(());
+    ) -> Result<(), NotListed> {
+        match heartbeat.worker_instance_key.len() {
+            0 => return Ok(()),
+            1..=KEY_BYTES_MAX => {}
+            _ => return Err(NotListed::LongKey),
         }
         let key = (namespace, heartbeat.worker_instance_key.clone());
-        let bytes = heartbeat.encoded_len() + key.1.len();
+        let encoded = Bytes::from(heartbeat.encode_to_vec());
+        let bytes = encoded.len() + key.1.len() + ENTRY_BYTES;
         let mut state = self.0.lock();
         state.remove(&key);
         if heartbeat.status() == WorkerStatus::Shutdown {
             return Ok(());
         }
         if state.bytes + bytes > BYTES_MAX {
-            state.forget_silent();
-        }
-        if state.bytes + bytes > BYTES_MAX {
-            return Err(Full);
+            return Err(NotListed::Full);
         }
         state.bytes += bytes;
         let at = Instant::now();
         state.last.insert(
             key,
             Last {
-                heartbeat,
+                heartbeat: encoded,
                 bytes,
                 at,
             },
@@ -96,11 +105,18 @@ impl Workers {
         Ok(())
     }
 
+    /// Forgets the workers that have gone.
+    pub(crate) fn sweep(&self) {
+        self.0.lock().forget_silent();
+    }
+
     /// Returns a worker's last heartbeat.
     pub(crate) fn get(&self, namespace: NamespaceNumber, key: &str) -> Option<WorkerHeartbeat> {
         let state = self.0.lock();
         let last = state.last.get(&(namespace, key.to_owned()))?;
-        (last.at.elapsed() < HEARTBEAT_RETENTION).then(|| last.heartbeat.clone())
+        let encoded = (last.at.elapsed() < HEARTBEAT_RETENTION).then(|| last.heartbeat.clone());
+        drop(state);
+        WorkerHeartbeat::decode(encoded?).ok()
     }
 
     /// Calls `visit` for the workers of a namespace in the order of their instance keys, from the one after
@@ -115,8 +131,10 @@ impl Workers {
         let from = Bound::Excluded((namespace, after.to_owned()));
         let all = state.last.range((from, Bound::Unbounded));
         let own = all.take_while(|((found, _), _)| *found == namespace);
-        for (_, last) in own {
-            if last.at.elapsed() < HEARTBEAT_RETENTION && !visit(&last.heartbeat) {
+        let alive = own.filter(|(_, last)| last.at.elapsed() < HEARTBEAT_RETENTION);
+        let encoded = alive.map(|(_, last)| last.heartbeat.clone());
+        for heartbeat in encoded.flat_map(WorkerHeartbeat::decode) {
+            if !visit(&heartbeat) {
                 return;
             }
         }
@@ -168,7 +186,7 @@ mod tests {
     fn a_worker_whose_key_is_too_long_is_not_listed() {
         let workers = Workers::default();
         let long = heartbeat(&"k".repeat(KEY_BYTES_MAX + 1), WorkerStatus::Running);
-        assert_eq!(workers.record(NAMESPACE, long), Ok(()));
+        assert_eq!(workers.record(NAMESPACE, long), Err(NotListed::LongKey));
         assert!(keys(&workers).is_empty());
     }
 
@@ -180,10 +198,12 @@ mod tests {
             ..heartbeat(key, WorkerStatus::Running)
         };
         assert_eq!(workers.record(NAMESPACE, large("a")), Ok(()));
-        assert_eq!(workers.record(NAMESPACE, large("b")), Err(Full));
+        assert_eq!(workers.record(NAMESPACE, large("b")), Err(NotListed::Full));
         // Replaced, not added.
         assert_eq!(workers.record(NAMESPACE, large("a")), Ok(()));
         tokio::time::sleep(HEARTBEAT_RETENTION).await;
+        workers.sweep();
+        assert_eq!(workers.0.lock().bytes, 0);
         assert_eq!(workers.record(NAMESPACE, large("b")), Ok(()));
         assert_eq!(keys(&workers), ["b"]);
     }

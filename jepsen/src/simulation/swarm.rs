@@ -136,8 +136,16 @@ fn sizes(chance: &mut ChaCha8Rng) -> Sizes {
     if chance.random_bool(0.2) {
         return sizes;
     }
+    let segment_bytes = chance.random_range(16 << 10..256 << 10);
     Sizes {
-        segment_bytes: chance.random_range(16 << 10..256 << 10),
+        segment_bytes,
+        // In a third of these clusters, each loop meets the limit of its batch all the time.
+        batch_max: match segment_bytes % 9 {
+            0 => 1,
+            1 => 2,
+            2 => 3,
+            _ => sizes.batch_max,
+        },
         log_cache_bytes: chance.random_range(0..256 << 10),
         keep_entries: chance.random_range(0..300),
         mark_bytes: chance.random_range(128 << 10..2 << 20),

@@ -163,6 +163,8 @@ where
             .and_then(|value| parse_timeout(value.to_str().ok()?));
         let deadline = arrived + timeout.unwrap_or(NO_DEADLINE).min(NO_DEADLINE);
         if forwarded {
+            // The other node may run an older program, which does not check this.
+            self.api.check_size(method.name(), message(&body))?;
             // Only one hop: the node that forwarded the call searches for the leader again.
             return self.local(Request::from_parts(parts, full(body))).await;
         }
@@ -170,6 +172,7 @@ where
         // An unpacked body is longer, and the leader refuses a body of another length than announced.
         parts.headers.remove(http::header::CONTENT_LENGTH);
         *route = Route::read(method.name(), message(&body));
+        self.api.check_size(method.name(), message(&body))?;
         if !method.is_poll() {
             let answer = self.forward(method, parts, body, arrived, deadline).await;
             if method.is_shutdown_worker() {

@@ -208,7 +208,7 @@ impl Reading<'_> {
     fn end_of_read(&self, until: i64) -> i64 {
         let task = self.run.workflow_task.as_ref();
         let start = task.map_or(0, |task| task.started_event_id);
-        if start == until + 2 && start <= self.last() {
+        if start == until.saturating_add(2) && start <= self.last() {
             start
         } else {
             until.min(self.last())

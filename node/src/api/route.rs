@@ -132,7 +132,7 @@ fn find<'bytes>(mut message: &'bytes [u8], path: &[u32]) -> Option<&'bytes [u8]>
 }
 
 /// Returns the messages by their full names, as the descriptors refer to them.
-fn types(set: &FileDescriptorSet) -> Types<'_> {
+pub(super) fn types(set: &FileDescriptorSet) -> Types<'_> {
     let mut types = Types::new();
     for file in &set.file {
         for message in &file.message_type {

@@ -102,7 +102,9 @@ pub(crate) fn convert_unavailable(unavailable: Unavailable) -> Status {
                 .insert(NOT_LEADER_HEADER, MetadataValue::from_static("1"));
             status
         }
-        Unavailable::Overloaded => exhausted(ResourceExhaustedCause::SystemOverloaded, message),
+        Unavailable::Overloaded | Unavailable::Full(..) => {
+            exhausted(ResourceExhaustedCause::SystemOverloaded, message)
+        }
         Unavailable::DiskLow => exhausted(ResourceExhaustedCause::PersistenceStorageLimit, message),
         Unavailable::DeadlineExceeded => Status::deadline_exceeded(message),
     }
@@ -196,7 +198,7 @@ fn operation_status(
     let packed = rpc::Status::decode(status.details()).unwrap_or_default();
     details::multi_operation_execution_failure::OperationStatus {
         code: status.code().into(),
-        message: status.message().to_owned(),
+        message: fit::message(status.message()),
         details: packed.details,
     }
 }

@@ -118,7 +118,8 @@ fn enhanced(
         false => &request.task_queue_types,
     };
     for wanted in wanted {
-        let Some(kind) = kind(*wanted) else {
+        // A repeated type must not scan its backlog again.
+        let Some(kind) = kind(*wanted).filter(|_| !types_info.contains_key(wanted)) else {
             continue;
         };
         let key = key(kind);

@@ -43,7 +43,7 @@ pub(crate) async fn update_workflow_execution(
         .shard
         .updates()
         .wait_for(namespace, &target.workflow_id, &asked.update_id)
-        .ok_or_else(|| convert_unavailable(Unavailable::Overloaded))?;
+        .ok_or_else(|| convert_unavailable(crate::updates::FULL))?;
     let mutation = Mutation::UpdateWorkflowExecution(request.into());
     let reply = api.propose(Class::Fills, mutation).await?;
     let waited = wait(api, &call, &waiter, &reply, asked.stage).await?;
@@ -234,7 +234,7 @@ pub(crate) async fn poll_workflow_execution_update(
         .shard
         .updates()
         .wait_for(namespace, &target.workflow_id, &update_id)
-        .ok_or_else(|| convert_unavailable(Unavailable::Overloaded))?;
+        .ok_or_else(|| convert_unavailable(crate::updates::FULL))?;
     let view = api.read().await?;
     let to_status = |fault| convert_fault(&fault);
     let run = resolve(&view, namespace, &target.workflow_id, &target.run_id)

@@ -6,7 +6,7 @@ use super::status::{
 };
 use super::update::{self, ABORTED_BY_CLOSING, UpdateRequest};
 use super::{Api, RequiredState, validate};
-use crate::shard::{Class, Unavailable};
+use crate::shard::Class;
 use crate::updates::WaitOutcome;
 use steadfast_engine::effect::UpdateEnd;
 use steadfast_engine::id::NamespaceNumber;
@@ -165,7 +165,7 @@ impl UpdateWithStart<'_> {
             .shard
             .updates()
             .wait_for(self.namespace, &self.start.workflow_id, &asked.update_id)
-            .ok_or_else(|| convert_unavailable(Unavailable::Overloaded))?;
+            .ok_or_else(|| convert_unavailable(crate::updates::FULL))?;
         let mutation = Mutation::ExecuteMultiOperation {
             start: self.start.clone().into(),
             update: self.update.clone().into(),

@@ -6,7 +6,7 @@ use super::token::{self, ListToken};
 use super::{Api, RequiredState};
 use crate::readers::Lane;
 use crate::shard::Unavailable;
-use crate::workers::{Full, Workers};
+use crate::workers::{NotListed, Workers};
 use prost::Message;
 use steadfast_engine::id::NamespaceNumber;
 use steadfast_engine::read::visibility::WorkerFilter;
@@ -32,7 +32,7 @@ pub(crate) async fn record_worker_heartbeat(
     let recorded = with_workers(api, |workers| {
         heartbeats.try_for_each(|heartbeat| workers.record(namespace, heartbeat))
     });
-    recorded?.map_err(full)?;
+    recorded?.map_err(not_listed)?;
     Ok(wire::RecordWorkerHeartbeatResponse {})
 }
 
@@ -42,8 +42,11 @@ fn with_workers<R>(api: &Api, step: impl FnOnce(&Workers) -> R) -> Result<R, Sta
     done.ok_or_else(|| convert_unavailable(Unavailable::NotLeader))
 }
 
-fn full(full: Full) -> Status {
-    Status::resource_exhausted(full.to_string())
+fn not_listed(why: NotListed) -> Status {
+    match why {
+        NotListed::Full => Status::resource_exhausted(why.to_string()),
+        NotListed::LongKey => invalid(why.to_string()),
+    }
 }
 
 pub(crate) async fn describe_worker(

@@ -7,8 +7,8 @@ use steadfast_engine::id::{QueueKey, TaskKind};
 use steadfast_engine::read::queue;
 use steadfast_engine::{Fault, Tables};
 
-/// Limits the tasks that one look at a queue reads.
-const READ_MAX: usize = 1_000;
+/// One look at a queue reads this many tasks for each claim that it may make.
+const READS_PER_CLAIM: usize = 16;
 
 impl Matching {
     /// Turns fairness on or off for all queues.
@@ -29,6 +29,7 @@ impl Matching {
         state.drop_backlog(queue);
         if let Some(line) = state.lines.get_mut(queue) {
             line.known_empty = false;
+            state.limited.insert(queue.clone());
         }
     }
 
@@ -56,7 +57,7 @@ impl Matching {
             (backlog, state.backlogs_dropped)
         };
         // Other threads use the polls meanwhile. Only the proposer's loop reads backlogs.
-        backlog.read(tables, queue, READ_MAX)?;
+        backlog.read(tables, queue, limit * READS_PER_CLAIM)?;
         let mut state = self.lock();
         let mut claims = Vec::new();
         while claims.len() < limit
@@ -101,7 +102,7 @@ impl State {
         self.is_fair || self.limits_keys(queue)
     }
 
-    fn limits_keys(&self, queue: &QueueKey) -> bool {
+    pub(super) fn limits_keys(&self, queue: &QueueKey) -> bool {
         let settings = self.fairness.get(queue);
         settings.is_some_and(|settings| settings.key_rate.is_some())
     }

@@ -14,8 +14,9 @@ use tokio::time::Instant;
 
 /// Pollers are shown for this long after their last poll.
 pub(super) const POLLER_RETENTION: Duration = Duration::from_secs(300);
-/// Limits the pollers that are remembered per queue.
-const POLLERS_MAX: usize = 1_000;
+/// Limits the pollers that are remembered per queue. A new one replaces the one that was silent
+/// longest.
+pub(super) const POLLERS_MAX: usize = 1_000;
 
 /// A poll that waits.
 #[derive(Debug)]
@@ -52,13 +53,13 @@ impl Line {
     pub(super) fn see(&mut self, identity: &str, worker: &WorkerVersion, seen: Timestamp) {
         let now = Instant::now();
         self.last_poll = Some(now);
-        if self.pollers.len() >= POLLERS_MAX {
-            self.pollers
-                .retain(|_, (at, ..)| at.elapsed() < POLLER_RETENTION);
-        }
-        if self.pollers.len() < POLLERS_MAX || self.pollers.contains_key(identity) {
-            self.pollers
-                .insert(identity.to_owned(), (now, seen, worker.clone()));
+        self.pollers
+            .insert(identity.to_owned(), (now, seen, worker.clone()));
+        if self.pollers.len() > POLLERS_MAX
+            && let Some((oldest, _)) = self.pollers.iter().min_by_key(|(_, (at, ..))| *at)
+        {
+            let oldest = oldest.clone();
+            self.pollers.remove(&oldest);
         }
     }
 

@@ -255,3 +255,89 @@ async fn a_limited_queue_gives_no_more_than_its_rate() {
     matching.limit_rate(&queue(), None);
     assert_eq!(taken(), 6);
 }
+
+fn poll_of(name: usize, sequence: usize) -> Poll {
+    let mut poll = poll(sequence as u64);
+    poll.queue.name = name.to_string();
+    poll.identity.clear();
+    poll
+}
+
+fn register(matching: &Matching, poll: &Poll) -> Result<oneshot::Receiver<Polled>, Unavailable> {
+    matching.register(poll, Instant::now() + Duration::from_secs(60), Timestamp(1))
+}
+
+#[tokio::test(start_paused = true)]
+async fn one_poll_too_many_is_refused_until_another_leaves() {
+    for (queues, limit) in [(1, POLLS_OF_QUEUE_MAX), (1_000, POLLS_MAX)] {
+        let matching = Matching::new();
+        let register = |number| register(&matching, &poll_of(number % queues, number));
+        let _polls: Vec<_> = (0..limit).map(|number| register(number).unwrap()).collect();
+        assert!(matches!(register(limit), Err(Unavailable::Full(named, _)) if named == limit));
+        assert!(matching.leave(&poll_of(0, 0).queue, poll(0).id));
+        assert!(register(limit).is_ok());
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_full_queue_refuses_a_new_query_but_takes_one_back() {
+    let matching = Matching::new();
+    let query = |id: &str| QueryTask {
+        run: RunRef::workflow(NamespaceNumber(1), "w".into(), 1),
+        id: id.to_owned(),
+        query: Default::default(),
+    };
+    for _ in 0..QUERIES_OF_QUEUE_MAX {
+        matching.offer_query(&queue(), query("old")).unwrap();
+    }
+    assert!(matching.offer_query(&queue(), query("new")).is_err());
+    matching.return_query(&queue(), query("back"));
+    assert!(matching.withdraw_query(&queue(), "back"));
+}
+
+#[tokio::test(start_paused = true)]
+async fn one_poller_too_many_replaces_the_one_that_was_silent_longest() {
+    let matching = Matching::new();
+    for sequence in 0..=line::POLLERS_MAX as u64 {
+        drop(waiting(&matching, sequence, 60));
+        tokio::time::advance(Duration::from_millis(1)).await;
+    }
+    let pollers = matching.pollers(&queue());
+    assert_eq!(pollers.len(), line::POLLERS_MAX);
+    assert!(pollers.iter().all(|poller| poller.identity != "worker-0"));
+}
+
+#[tokio::test(start_paused = true)]
+async fn many_idle_queues_are_not_walked_and_soon_forgotten() {
+    let matching = Matching::new();
+    for number in 0..LINES_MAX {
+        let poll = poll_of(number, number);
+        drop(register(&matching, &poll).unwrap());
+        matching.leave(&poll.queue, poll.id);
+    }
+    tokio::time::advance(rates::WINDOW).await;
+    matching.sweep();
+    assert_eq!(matching.lock().lines.len(), LINES_MAX);
+    let _poll = waiting(&matching, 0, 60);
+    matching.limit_rate(&queue(), Some(1.0));
+    assert_eq!(matching.lock().limited, [queue()].into());
+    matching.sweep();
+    assert_eq!(matching.lock().lines.len(), 1);
+    assert_eq!(matching.reopened(), [queue()]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_queue_recovers_from_a_worker_with_a_wrong_rate() {
+    for wrong in [-1e9, f64::NEG_INFINITY, f64::NAN] {
+        let (matching, mut polls) = (Matching::new(), Vec::new());
+        for (sequence, rate) in [(1, wrong), (2, 10.0)] {
+            let poll = Poll {
+                tasks_per_second: Some(rate),
+                ..poll(sequence)
+            };
+            polls.push(register(&matching, &poll).unwrap());
+            tokio::time::advance(Duration::from_secs(1)).await;
+        }
+        assert!(claim_queued(&matching).is_some(), "{wrong}");
+    }
+}

@@ -48,6 +48,7 @@ impl NodeAdmin {
             Unavailable::NoLeader
             | Unavailable::Unknown
             | Unavailable::Overloaded
+            | Unavailable::Full(..)
             | Unavailable::DiskLow
             | Unavailable::StatesDiffer
             | Unavailable::Stopping

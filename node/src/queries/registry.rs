@@ -1,6 +1,8 @@
 //! The queries that wait, by run and by id.
 
+use crate::shard::Unavailable;
 use parking_lot::Mutex;
+use prost::Message;
 use std::collections::BTreeMap;
 use std::sync::{Arc, Weak};
 use steadfast_engine::id::RunRef;
@@ -13,6 +15,8 @@ use tokio::sync::{Notify, oneshot};
 
 /// Limits the waiting queries of all runs.
 const QUERIES_MAX: usize = 10_000;
+/// Limits their bytes.
+const BYTES_MAX: usize = 256 << 20;
 
 /// A query that a poll gets without a workflow task.
 #[derive(Debug, Clone)]
@@ -64,6 +68,7 @@ struct Entry {
 #[derive(Debug, Default)]
 struct State {
     next: u64,
+    bytes: usize,
     by_run: BTreeMap<RunRef, BTreeMap<String, Entry>>,
     runs: BTreeMap<String, RunRef>,
 }
@@ -99,12 +104,21 @@ impl Registry {
         Self { state, office }
     }
 
-    /// Registers a query; `None` when too many wait.
-    pub(super) fn register(&self, run: RunRef, query: WorkflowQuery) -> Option<PendingQuery> {
+    /// Registers a query, unless too many wait.
+    pub(super) fn register(
+        &self,
+        run: RunRef,
+        query: WorkflowQuery,
+    ) -> Result<PendingQuery, Unavailable> {
         let mut state = self.state.lock();
         if state.runs.len() >= QUERIES_MAX {
-            return None;
+            return Err(Unavailable::Full(QUERIES_MAX, "waiting queries"));
         }
+        let bytes = state.bytes + query.encoded_len();
+        if bytes > BYTES_MAX {
+            return Err(Unavailable::Full(BYTES_MAX >> 20, "MiB of waiting queries"));
+        }
+        state.bytes = bytes;
         state.next += 1;
         let id = format!("query-{:016x}-{}", self.office, state.next);
         let (answer, answered) = oneshot::channel();
@@ -126,7 +140,7 @@ impl Registry {
             task: QueryTask { run, id, query },
             look,
         };
-        Some(PendingQuery {
+        Ok(PendingQuery {
             ticket,
             answer: answered,
         })
@@ -273,6 +287,7 @@ fn remove(state: &mut State, id: &str) -> Option<Entry> {
     let run = state.runs.remove(id)?;
     let entries = state.by_run.get_mut(&run)?;
     let entry = entries.remove(id);
+    state.bytes -= entry.as_ref().map_or(0, |entry| entry.query.encoded_len());
     if entries.is_empty() {
         state.by_run.remove(&run);
     }
@@ -322,5 +337,27 @@ mod tests {
             Err(oneshot::error::TryRecvError::Closed)
         );
         assert!(!query.ticket.is_attached());
+    }
+
+    #[test]
+    fn one_query_too_many_is_refused_until_another_leaves() {
+        let mut large = Payloads {
+            payloads: vec![Default::default()],
+        };
+        large.payloads[0].data = vec![0; BYTES_MAX / 128 - 100].into();
+        for (query_args, fit, limit) in
+            [(None, QUERIES_MAX, "10000"), (Some(large), 128, "256 MiB")]
+        {
+            let registry = Registry::new(1);
+            let query = WorkflowQuery {
+                query_args,
+                ..Default::default()
+            };
+            let register = || registry.register(run(), query.clone());
+            let mut queries: Vec<_> = (0..fit).map(|_| register().unwrap()).collect();
+            assert!(register().unwrap_err().to_string().contains(limit));
+            queries.pop();
+            assert!(register().is_ok());
+        }
     }
 }

@@ -105,13 +105,14 @@ impl Core {
         before: BacklogScan,
     ) -> Result<Vec<Claim>, Fault> {
         let (matching, view) = (&office.matching, self.view());
-        if let Some(fair) = matching.claim_by_fairness(queue, before, &view, CLAIMS_MAX)? {
+        let claims_max = self.sizes.batch(CLAIMS_MAX);
+        if let Some(fair) = matching.claim_by_fairness(queue, before, &view, claims_max)? {
             if fair.has_more {
                 self.request_claims(office, queue);
             }
             return Ok(fair.claims);
         }
-        let limit = before.claims + before.waiting.min(CLAIMS_MAX);
+        let limit = before.claims + before.waiting.min(claims_max);
         let backlog = queue::backlog(&view, queue, limit)?;
         Ok(matching.finish_backlog_scan(queue, before, backlog.count))
     }

@@ -3,6 +3,7 @@
 
 use super::Core;
 use super::effect::token;
+use super::recent::Recent;
 use parking_lot::{Mutex, MutexGuard};
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
@@ -13,21 +14,26 @@ use steadfast_engine::mutation::TaskToken;
 use tokio::sync::oneshot;
 use tokio::time::Instant;
 
-/// How long a poll that left is remembered. Its claim may still be in progress.
-const LEFT_FOR: Duration = Duration::from_secs(30);
+/// Limits the remembered polls that left. The claims of the latest may still be in progress.
 const LEFT_MAX: usize = 20_000;
 /// How long the leader is told about a returned task, once a second. One message may be lost, and a
 /// second one is refused without harm.
 const RETURN_REPORT_PERIOD: Duration = Duration::from_millis(2_500);
-/// Limit of returned tasks in one status message, which must be small. Other tasks end by their
-/// time-out.
-const REPORTED_RETURNS_MAX: usize = 64;
+/// Limit of returned tasks in one status message, which must be small. The other tasks follow in
+/// later messages.
+pub(super) const REPORTED_RETURNS_MAX: usize = 64;
+/// Limit of their workflow ids, in bytes.
+const REPORTED_ID_BYTES_MAX: usize = 40 << 10;
+/// Limit of returned tasks that wait for a message: one for each poll that a leader holds. Beyond
+/// it, the oldest task ends by its time-out.
+const RETURNS_MAX: usize = 20_000;
 
 #[derive(Debug, Default)]
 struct State {
     waiting: BTreeMap<PollId, oneshot::Sender<AssignedTask>>,
-    left: BTreeMap<PollId, Instant>,
-    returned: VecDeque<(Instant, TaskToken)>,
+    left: Recent<PollId, LEFT_MAX>,
+    /// Each task with the time of its first report.
+    returned: VecDeque<(Option<Instant>, TaskToken)>,
 }
 
 /// The polls that this node has forwarded.
@@ -44,28 +50,41 @@ impl Deliveries {
             return waiting.send(task.clone()).is_ok();
         }
         // An unknown poll was already answered by the leader.
-        state.left.remove(&poll).is_none()
+        !state.left.remove(&poll)
     }
 
     pub(super) fn tell_leader(&self, token: TaskToken) {
         let mut state = self.lock();
-        state.returned.push_back((Instant::now(), token));
-        while state.returned.len() > REPORTED_RETURNS_MAX {
+        state.returned.push_back((None, token));
+        if state.returned.len() > RETURNS_MAX {
             state.returned.pop_front();
         }
     }
 
     /// Returns the tasks that the leader should put back into their queues.
     pub(super) fn returned(&self) -> Vec<TaskToken> {
-        let mut state = self.lock();
-        state
-            .returned
-            .retain(|(since, _)| since.elapsed() < RETURN_REPORT_PERIOD);
-        state
+        self.lock()
             .returned
             .iter()
             .map(|(_, token)| token.clone())
             .collect()
+    }
+
+    /// Returns the first of these tasks, as many as fit into a status message.
+    pub(super) fn report(&self, limit: usize) -> Vec<TaskToken> {
+        let mut state = self.lock();
+        let is_due = |since: Instant| since.elapsed() < RETURN_REPORT_PERIOD;
+        state.returned.retain(|(since, _)| since.is_none_or(is_due));
+        let (mut tokens, mut bytes) = (Vec::new(), 0);
+        for (since, token) in state.returned.iter_mut().take(limit) {
+            bytes += token.run.id.len();
+            if bytes > REPORTED_ID_BYTES_MAX {
+                break;
+            }
+            since.get_or_insert_with(Instant::now);
+            tokens.push(token.clone());
+        }
+        tokens
     }
 
     fn register(&self, poll: PollId) -> oneshot::Receiver<AssignedTask> {
@@ -83,12 +102,7 @@ impl Deliveries {
     pub(super) fn leave(&self, poll: PollId) {
         let mut state = self.lock();
         state.waiting.remove(&poll);
-        if state.left.len() >= LEFT_MAX {
-            state.left.retain(|_, since| since.elapsed() < LEFT_FOR);
-        }
-        if state.left.len() < LEFT_MAX {
-            state.left.insert(poll, Instant::now());
-        }
+        state.left.add(poll);
     }
 
     fn lock(&self) -> MutexGuard<'_, State> {
@@ -244,5 +258,30 @@ pub(super) mod tests {
             // An undelivered task is returned by apply, a delivered one by the poll that holds it.
             assert_eq!(delivered, received);
         }
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn returned_tasks_that_do_not_fit_a_message_follow_in_the_next() {
+        for (id_bytes, fit) in [(1, REPORTED_RETURNS_MAX), (4_000, 10)] {
+            let (deliveries, mut token) = (Deliveries::default(), token(&task()).clone());
+            token.run.id = "w".repeat(id_bytes);
+            for _ in 0..=fit {
+                deliveries.tell_leader(token.clone());
+            }
+            for reported in [fit, 1, 0] {
+                assert_eq!(deliveries.report(REPORTED_RETURNS_MAX).len(), reported);
+                tokio::time::advance(RETURN_REPORT_PERIOD).await;
+            }
+        }
+    }
+
+    #[test]
+    fn the_task_of_a_poll_goes_back_however_many_polls_left_before() {
+        let deliveries = Deliveries::default();
+        let poll = |sequence| PollId { boot: 1, sequence };
+        for sequence in 0..=LEFT_MAX as u64 {
+            deliveries.leave(poll(sequence));
+        }
+        assert!(!deliveries.deliver(poll(LEFT_MAX as u64), &task()));
     }
 }

@@ -1,6 +1,7 @@
 //! The status that nodes send each other once a second, in Raft's exchange.
 
 use super::Core;
+use super::delivery::REPORTED_RETURNS_MAX;
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 use std::fmt;
@@ -56,27 +57,21 @@ impl StatusExchange for Exchange {
         };
         let digests = core.store.digests();
         let newest = digests.iter().rev().take(DIGESTS);
-        let mut status = Status {
+        let status = Status {
             wall: core.time.clock().wall(),
             leads: core.holds_leadership(),
             digests: newest
                 .map(|mark| (mark.position.index, mark.digest))
                 .collect(),
-            returned: core.deliveries.returned(),
+            returned: core
+                .deliveries
+                .report(core.sizes.batch(REPORTED_RETURNS_MAX)),
             rebuild_from: core.rebuild_from(),
             engine_version: core.engine_version,
         };
-        loop {
-            match codec::encode(&status, STATUS_BYTES) {
-                Ok(bytes) => return bytes.into(),
-                // Workflow ids can be long. The other tasks are sent next time, or end by their
-                // time-out.
-                Err(_) if !status.returned.is_empty() => {
-                    status.returned.truncate(status.returned.len() / 2);
-                }
-                Err(_) => return Bytes::new(),
-            }
-        }
+        codec::encode(&status, STATUS_BYTES)
+            .map(Bytes::from)
+            .unwrap_or_default()
     }
 
     fn cluster_id(&self) -> String {

@@ -232,6 +232,7 @@ async fn watch_queues(core: &Core, office: &Office) {
         if swept.elapsed() >= SWEEP_INTERVAL {
             swept = Instant::now();
             office.matching.sweep();
+            office.workers.sweep();
             core.apply_fairness(office);
         }
         for queue in office.matching.reopened() {

@@ -154,7 +154,8 @@ async fn fail_lost_tasks(core: &Core, office: &Office, alive: &BTreeSet<u64>) ->
     }
     let mut after = None;
     for _ in 0..PAGES_MAX {
-        let page = resume::started_workflow_tasks(&core.view(), after.as_ref(), PAGE)?;
+        let page =
+            resume::started_workflow_tasks(&core.view(), after.as_ref(), core.sizes.batch(PAGE))?;
         for task in page.tasks {
             let lost = !alive.contains(&task.poll.boot)
                 && core.processes.may_have_lost(&task, core.time.now());

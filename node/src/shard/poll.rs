@@ -56,15 +56,13 @@ impl Core {
         let answer = self.as_leader(|office| {
             let answer = office.matching.register(&poll, deadline, now)?;
             self.request_claims(office, &poll.queue);
-            Some(answer)
+            Ok::<_, Unavailable>(answer)
         });
         let mut registered = Registered {
             core: self,
             queue: poll.queue,
             poll: poll.id,
-            answer: answer
-                .ok_or(Unavailable::NotLeader)?
-                .ok_or(Unavailable::Overloaded)?,
+            answer: answer.ok_or(Unavailable::NotLeader)??,
         };
         let polled = registered.wait(deadline).await?;
         let counter = if polled.is_some() {
@@ -117,7 +115,7 @@ impl Drop for Registered<'_> {
             Ok(Polled::Query(query)) => {
                 // Without an office the query has ended as well.
                 self.core
-                    .as_leader(|office| office.matching.offer_query(&self.queue, query));
+                    .as_leader(|office| office.matching.return_query(&self.queue, query));
             }
             Ok(Polled::Task(_)) | Err(_) => {}
         }

@@ -15,6 +15,9 @@ pub enum Unavailable {
     /// Too many calls are in progress. Nothing was done.
     #[error("too many requests are on their way")]
     Overloaded,
+    /// A limit of waiting calls is reached. Nothing was done.
+    #[error("the limit of {0} {1} is reached; try again later")]
+    Full(usize, &'static str),
     /// The disk is nearly full: work that fills it is refused.
     #[error("the disk is nearly full")]
     DiskLow,

@@ -79,7 +79,10 @@ impl Core {
         is_reached: impl Fn(&View) -> Result<bool, Fault>,
     ) -> Result<View, Unavailable> {
         let Some(watcher) = self.watchers.watch(run) else {
-            return Err(Unavailable::Overloaded);
+            return Err(Unavailable::Full(
+                WATCHERS_MAX,
+                "calls that wait for executions",
+            ));
         };
         loop {
             let changed = watcher.notify.notified();
@@ -102,5 +105,23 @@ impl Core {
                 () = self.ending.cancelled() => {}
             }
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use steadfast_engine::id::NamespaceNumber;
+
+    #[test]
+    fn one_call_too_many_is_refused_until_another_leaves() {
+        let watchers = RunWatchers::default();
+        let run = RunRef::workflow(NamespaceNumber(1), "w".into(), 1);
+        let mut calls: Vec<_> = (0..=WATCHERS_MAX)
+            .filter_map(|_| watchers.watch(&run))
+            .collect();
+        assert_eq!(calls.len(), WATCHERS_MAX);
+        calls.pop();
+        assert!(watchers.watch(&run).is_some());
     }
 }

@@ -5,6 +5,7 @@
 //! worker got just before goes to another worker, unless it is answered soon.
 
 use super::Core;
+use super::recent::Recent;
 use parking_lot::{Mutex, MutexGuard};
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
@@ -35,7 +36,7 @@ pub(super) struct WorkerPolls(Arc<Mutex<State>>);
 #[derive(Debug, Default)]
 struct State {
     open: BTreeMap<String, Worker>,
-    shut_down: BTreeMap<String, Instant>,
+    shut_down: Recent<String, REMEMBERED_MAX>,
     /// Workers without an open poll, and since when. Most of them send the next poll soon.
     idle: VecDeque<(Instant, String)>,
     /// The last tasks of workers that have shut down, and since when the tasks wait for an answer.
@@ -64,7 +65,7 @@ impl WorkerPolls {
             return Some(OpenPoll { of: None });
         }
         let mut state = self.lock();
-        let shut_down = state.shut_down.get(&instance_key);
+        let shut_down = state.shut_down.added_at(&instance_key);
         if shut_down.is_some_and(|at| at.elapsed() < REMEMBERED_FOR) {
             return None;
         }
@@ -82,16 +83,7 @@ impl WorkerPolls {
             return;
         }
         let mut state = self.lock();
-        if state.shut_down.len() >= REMEMBERED_MAX {
-            state
-                .shut_down
-                .retain(|_, at| at.elapsed() < REMEMBERED_FOR);
-        }
-        if state.shut_down.len() < REMEMBERED_MAX {
-            state
-                .shut_down
-                .insert(instance_key.to_owned(), Instant::now());
-        }
+        state.shut_down.add(instance_key.to_owned());
         if let Some(worker) = state.open.remove(instance_key) {
             worker.end.cancel();
             let now = Instant::now();
@@ -233,8 +225,9 @@ mod tests {
     #[test]
     fn a_key_that_is_too_long_is_not_remembered() {
         let polls = WorkerPolls::default();
-        polls.shut_down(&"k".repeat(KEY_BYTES_MAX + 1));
-        assert!(polls.lock().shut_down.is_empty());
+        let key = "k".repeat(KEY_BYTES_MAX + 1);
+        polls.shut_down(&key);
+        assert!(polls.lock().shut_down.added_at(&key).is_none());
     }
 
     #[tokio::test(start_paused = true)]
@@ -259,5 +252,16 @@ mod tests {
         tokio::time::advance(LAST_ANSWERS).await;
         assert_eq!(polls.unanswered(), [workflow_task(2), workflow_task(3)]);
         assert!(polls.unanswered().is_empty(), "once");
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn one_shutdown_too_many_replaces_the_oldest() {
+        let polls = WorkerPolls::default();
+        for number in 0..=REMEMBERED_MAX {
+            polls.shut_down(&number.to_string());
+        }
+        assert!(begin(&polls, "0").is_some());
+        assert!(begin(&polls, "1").is_none());
+        assert!(begin(&polls, &REMEMBERED_MAX.to_string()).is_none());
     }
 }

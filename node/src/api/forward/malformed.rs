@@ -21,6 +21,8 @@ const UNPACKED_TOO_LARGE: &str = "Error decompressing: size limit";
 /// default. The text may contain an id that is far too long, and each of its bytes may take three in
 /// the header.
 const ERROR_TEXT_BYTES_MAX: usize = 2_048;
+/// Limit of an error's details in bytes. Clients close the whole connection on far longer headers.
+const DETAILS_BYTES_MAX: usize = 10_000;
 
 /// Returns INTERNAL with gRPC-Go's text for bytes that are no message, as Temporal's server does,
 /// and RESOURCE_EXHAUSTED for a message that became too large.
@@ -31,6 +33,9 @@ pub(super) fn correct_read_error<B: Default>(response: Response<B>) -> Response<
     let words = status.message();
     if words.len() > ERROR_TEXT_BYTES_MAX {
         return cut(&status).into_http();
+    }
+    if status.details().len() > DETAILS_BYTES_MAX {
+        return Status::new(status.code(), words).into_http();
     }
     let unreadable = UNREADABLE.iter().any(|start| words.starts_with(start));
     if status.code() == Code::Internal && unreadable {
@@ -90,5 +95,18 @@ mod tests {
         let status = Status::from_header_map(answer.headers()).unwrap();
         assert_eq!(status.code(), Code::NotFound);
         assert!(status.message().ends_with("ü…"), "{status:?}");
+    }
+
+    #[test]
+    fn details_fit_into_a_header() {
+        for (bytes, kept) in [
+            (DETAILS_BYTES_MAX, DETAILS_BYTES_MAX),
+            (DETAILS_BYTES_MAX + 1, 0),
+        ] {
+            let long = Status::with_details(Code::NotFound, "gone", vec![0; bytes].into());
+            let answer: Response<()> = correct_read_error(long.into_http());
+            let status = Status::from_header_map(answer.headers()).unwrap();
+            assert_eq!((status.message(), status.details().len()), ("gone", kept));
+        }
     }
 }

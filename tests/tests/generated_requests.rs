@@ -1,0 +1,136 @@
+//! Sends generated requests of every served RPC to real nodes, writes a mark and restarts the nodes.
+//! CONTRIBUTING.md lists the variables that choose other seeds.
+//!
+//! A *case* creates live objects (`scene`), builds a request for them from the descriptors
+//! (`request`), and uses the objects afterwards (`aftermath`). The request has usual values (`usual`)
+//! in all fields but one or two (`site`), which get edge values (`edge`).
+
+#![expect(clippy::unwrap_used, reason = "a failing step of a test ends it")]
+
+#[path = "generated_requests/aftermath.rs"]
+mod aftermath;
+#[path = "../../node/tests/parts/as_bytes.rs"]
+mod as_bytes;
+#[path = "generated_requests/case.rs"]
+mod case;
+#[path = "generated_requests/edge.rs"]
+mod edge;
+#[path = "generated_requests/long_lists.rs"]
+mod long_lists;
+#[path = "generated_requests/nodes.rs"]
+mod nodes;
+#[path = "generated_requests/request.rs"]
+mod request;
+#[path = "generated_requests/rpc.rs"]
+mod rpc;
+#[path = "generated_requests/scene.rs"]
+mod scene;
+#[path = "generated_requests/site.rs"]
+mod site;
+#[path = "generated_requests/usual.rs"]
+mod usual;
+
+use case::{Case, Tally};
+use futures::StreamExt;
+use nodes::Nodes;
+use rpc::{RPCS, Rpc};
+use std::collections::BTreeMap;
+
+/// Most cases wait for a disk or a task, so several run at once.
+const CASES_AT_ONCE: usize = 6;
+/// A run ends after this many faults. Later ones mostly follow from the first.
+const FAULTS_MAX: usize = 12;
+/// These RPCs refuse every request.
+const ALWAYS_REFUSED: [&str; 4] = [
+    "AddOrUpdateRemoteCluster",
+    "RemoveRemoteCluster",
+    "PauseWorkflowExecution",
+    "UnpauseWorkflowExecution",
+];
+
+#[tokio::test]
+async fn no_request_harms_the_newest_engine_version() {
+    run(setting("REQUESTS_SEED", 1), None).await;
+}
+
+#[tokio::test]
+async fn no_request_harms_engine_version_2() {
+    run(setting("REQUESTS_SEED", 2), Some(2)).await;
+}
+
+fn setting<T: std::str::FromStr<Err: std::fmt::Debug>>(name: &str, default: T) -> T {
+    std::env::var(name).map_or(default, |text| text.parse().expect(name))
+}
+
+/// Returns the cases of a run. The RPCs take turns, so that lists see the objects of other cases.
+fn cases(seed: u64) -> Vec<Case> {
+    let names = setting("REQUESTS_RPCS", String::new());
+    let is_chosen = |rpc: &&Rpc| names.split(',').any(|name| rpc.name().starts_with(name));
+    let rounds: u64 = setting("REQUESTS_ROUNDS", 1);
+    // Each id gets one of two lengths: too long to be stored, and too long to be looked up.
+    let long_id = site::Edge::LongId(if seed.is_multiple_of(2) {
+        9_000
+    } else {
+        65_536
+    });
+    let cases_of = |rpc: &'static Rpc| {
+        let chosen = (0..rounds * rpc.cases_per_round()).map(|_| None);
+        let ids = rpc.sites.ids().filter(move |_| long_id.is_chosen());
+        let sites = chosen.chain(ids.map(move |path| Some((path, long_id))));
+        sites.zip(0..).map(move |(site, number)| Case {
+            seed,
+            rpc,
+            number,
+            site,
+        })
+    };
+    let mut cases: Vec<Case> = RPCS.values().filter(is_chosen).flat_map(cases_of).collect();
+    assert!(!cases.is_empty(), "no RPC begins with {names}");
+    cases.sort_by_key(|case| case.number);
+    cases
+}
+
+#[expect(clippy::print_stdout, reason = "shows how far the requests came")]
+async fn run(seed: u64, engine_version: Option<u32>) {
+    let mut nodes = Nodes::start(setting("REQUESTS_NODES", 3), engine_version).await;
+    let callers = nodes.callers().await;
+    scene::create_shared_namespace(&callers[0]).await.unwrap();
+    let cases = cases(seed).into_iter().zip(callers.iter().cycle());
+    let mut ended = futures::stream::iter(cases)
+        .map(|(case, caller)| async move { (case, Box::pin(case.run(caller)).await) })
+        .buffer_unordered(CASES_AT_ONCE);
+    let (mut tallies, mut faults) = (BTreeMap::<&str, Tally>::new(), Vec::new());
+    while faults.len() < FAULTS_MAX
+        && let Some((case, outcome)) = ended.next().await
+    {
+        match outcome {
+            Ok(tally) => tallies.entry(case.rpc.name()).or_default().add(tally),
+            Err(fault) => {
+                println!("{case}: {fault}");
+                faults.push(case.to_string());
+            }
+        }
+    }
+    drop(ended);
+    let mut all = Tally::default();
+    for (rpc, tally) in &tallies {
+        println!("{rpc}: {tally}");
+        all.add(tally.clone());
+    }
+    println!("all: {all}");
+    nodes.assert_no_panic();
+    assert!(faults.is_empty(), "{faults:#?}");
+
+    nodes.assert_sound().await;
+    nodes.restart().await;
+    for caller in nodes.callers().await {
+        aftermath::run_a_workflow(&caller).await.unwrap();
+    }
+    nodes.assert_sound().await;
+
+    tallies.retain(|rpc, tally| !ALWAYS_REFUSED.contains(rpc) && !tally.is_mostly_valid());
+    assert!(
+        tallies.is_empty(),
+        "most requests were refused; give their fields valid values in usual.rs: {tallies:#?}"
+    );
+}

@@ -1,0 +1,150 @@
+//! The nodes under their memory cap, and what must hold for them in the end.
+
+use crate::rpc::{Caller, PATIENCE};
+use rustix::process::{Pid, Resource, Rlimit, prlimit};
+use std::collections::BTreeSet;
+use steadfast::cli::http_get::get;
+use steadfast_engine::budget::MUTATION_STEPS_MAX;
+use steadfast_proto::internal::admin::v1 as admin;
+use steadfast_test_nodes::metric;
+use steadfast_tests::cluster::Cluster;
+use steadfast_tests::{Error, wait_for};
+use tonic::transport::Channel;
+
+/// A node ends when it asks for more memory. The cap also counts what the allocator only reserves.
+const MEMORY_BYTES_MAX: u64 = 3_000_000_000;
+
+pub(crate) struct Nodes {
+    cluster: Cluster,
+    has_old_rules: bool,
+}
+
+impl Nodes {
+    /// Without an engine version, the nodes use the newest of their program.
+    pub(crate) async fn start(count: u64, engine_version: Option<u32>) -> Self {
+        let option = engine_version.map(|version| format!("--test-engine-version={version}"));
+        let cluster = Cluster::new(count, option.as_deref().as_slice()).unwrap();
+        let mut nodes = Self {
+            cluster,
+            has_old_rules: option.is_some(),
+        };
+        nodes.restart().await;
+        let configured = wait_for(PATIENCE, async || {
+            let mut leader = nodes.cluster.admin(nodes.cluster.leader().await?).await?;
+            let version = admin::RaiseEngineVersionRequest::default();
+            leader.raise_engine_version(version).await.map_err(again)?;
+            let eager = admin::SetConfigRequest {
+                key: "system.enableActivityEagerExecution".to_owned(),
+                value: Some("true".to_owned()),
+            };
+            leader.set_config(eager).await.map_err(again)
+        });
+        configured.await.unwrap();
+        nodes
+    }
+
+    /// Kills all nodes, and starts them again.
+    pub(crate) async fn restart(&mut self) {
+        self.cluster
+            .restart_all(std::time::Duration::ZERO)
+            .await
+            .unwrap();
+        for pid in self.cluster.pids() {
+            let cap = Rlimit {
+                current: Some(MEMORY_BYTES_MAX),
+                maximum: Some(MEMORY_BYTES_MAX),
+            };
+            let pid = Pid::from_raw(pid.cast_signed()).unwrap();
+            prlimit(Some(pid), Resource::Data, cap).unwrap();
+        }
+        for id in self.cluster.ids() {
+            wait_for(PATIENCE, async || self.cluster.wait_ready(id).await)
+                .await
+                .unwrap();
+        }
+    }
+
+    pub(crate) async fn callers(&self) -> Vec<Caller> {
+        let mut callers = Vec::new();
+        for (node, addresses) in self.cluster.nodes() {
+            let endpoint = Channel::from_shared(format!("http://{}", addresses.grpc)).unwrap();
+            let channel = endpoint.connect().await.unwrap();
+            callers.push(Caller {
+                node,
+                channel,
+                has_old_rules: self.has_old_rules,
+            });
+        }
+        callers
+    }
+
+    pub(crate) fn assert_no_panic(&self) {
+        let signs = [
+            "panic",
+            "a bug",
+            "memory allocation",
+            "overflowed",
+            "steadfast: ",
+        ];
+        for id in self.cluster.ids() {
+            let output = self.cluster.output(id);
+            let lines = output
+                .lines()
+                .filter(|line| signs.iter().any(|sign| line.contains(sign)));
+            let lines: Vec<String> = lines.map(|line| format!("{line:.400}")).collect();
+            assert!(lines.is_empty(), "node {id}: {lines:#?}");
+        }
+    }
+
+    /// Writes a mark, and checks the digests and the metrics of all nodes.
+    pub(crate) async fn assert_sound(&self) {
+        let digests = self.digests_of_a_mark().await;
+        self.assert_no_panic();
+        assert_eq!(digests.unwrap().len(), 1, "the states differ");
+        for (id, addresses) in self.cluster.nodes() {
+            let (_, page) = get(&addresses.http, "/metrics", PATIENCE).await.unwrap();
+            for (name, most) in [
+                ("steadfast_panics_total", 0),
+                ("steadfast_digest_mismatches_total", 0),
+                ("steadfast_quarantined_executions", 0),
+                ("steadfast_mutation_steps_max", MUTATION_STEPS_MAX),
+            ] {
+                let found = metric(&String::from_utf8_lossy(&page), name);
+                assert!(found <= most, "node {id}: {name} is {found}");
+            }
+        }
+    }
+
+    async fn digests_of_a_mark(&self) -> Result<BTreeSet<Vec<u8>>, Error> {
+        let mark = wait_for(PATIENCE, async || {
+            self.assert_no_panic();
+            let mut leader = self.cluster.admin(self.cluster.leader().await?).await?;
+            leader
+                .take_mark(admin::TakeMarkRequest {})
+                .await
+                .map_err(again)
+        });
+        let index = mark.await?.into_inner().index;
+        let mut digests = BTreeSet::new();
+        for id in self.cluster.ids() {
+            let digest = wait_for(PATIENCE, async || {
+                let known = self
+                    .cluster
+                    .admin(id)
+                    .await?
+                    .digest(admin::DigestRequest {})
+                    .await?;
+                let mut known = known.into_inner().digests.into_iter();
+                let found = known.find(|mark| mark.index == index);
+                found.ok_or_else(|| Error::TimedOut(format!("node {id} lacks the mark {index}")))
+            });
+            digests.insert(digest.await?.digest.to_vec());
+        }
+        Ok(digests)
+    }
+}
+
+/// Makes `wait_for` repeat a call.
+fn again(status: tonic::Status) -> Error {
+    Error::TimedOut(status.to_string())
+}

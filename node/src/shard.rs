@@ -199,7 +199,7 @@ impl Shard {
     pub async fn propose(
         &self,
         class: Class,
-        mut mutation: Mutation,
+        mutation: Mutation,
     ) -> Result<Result<Reply, Refusal>, Unavailable> {
         self.core.wait_for_office().await?;
         if class == Class::Fills && self.core.disk_low.load(Ordering::Relaxed) {

@@ -269,3 +269,24 @@ async fn four_mebibytes_are_taken_and_one_byte_more_is_not() {
     assert_eq!(status.message(), format!("{grown} {MESSAGE_BYTES_MAX}"));
     node.stop().await;
 }
+
+/// Go's protobuf library encodes chains of any depth, and ours decodes 100 levels.
+#[tokio::test]
+async fn a_request_with_a_chain_of_1000_failures_is_accepted() {
+    const CAUSE: u32 = 4;
+    const CONTINUED_FAILURE: u32 = 18;
+    let dir = tempfile::tempdir().unwrap();
+    let (node, raw) = start(dir.path()).await;
+    let chain = (1..1_000).fold(Bytes::new(), |cause, _| field(CAUSE, &cause));
+    let named = field(1, b"deep");
+    let request = [
+        field(1, b"default"),
+        field(2, b"deep"),
+        field(3, &named),
+        field(4, &named),
+        field(CONTINUED_FAILURE, &chain),
+    ];
+    let path = format!("{WORKFLOW_SERVICE}/StartWorkflowExecution");
+    raw.call(&path, request.concat().into()).await.unwrap();
+    node.stop().await;
+}

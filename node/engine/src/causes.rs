@@ -5,7 +5,7 @@
 //! a message can contain a failure, so new fields need no code here.
 
 use crate::proto::Proto;
-use crate::schema::{self, RequestEdit, next_field, put_field};
+use crate::schema::{self, next_field, put_field};
 use bytes::Bytes;
 use prost::{DecodeError, Message, Name};
 use prost_types::FileDescriptorSet;
@@ -123,6 +123,13 @@ pub fn cut<M: Name>(bytes: Bytes) -> Bytes {
     cut.map_or(bytes, Bytes::from)
 }
 
+/// Cuts the chains in the encoded request of a method; `None` if none is too long.
+#[must_use]
+pub fn cut_request(method: &str, request: &[u8]) -> Option<Vec<u8>> {
+    let name = ["temporal.api.workflowservice.v1.", method, "Request"].concat();
+    Holder::named(&name)?.cut(request, 0, 0)
+}
+
 /// Decodes a stored message. Older releases stored chains that are too deep for that. Only these
 /// are cut, because all others must give the same results as in those releases.
 pub(crate) fn decode<M: Name + Default>(bytes: Bytes) -> Result<M, DecodeError> {
@@ -136,16 +143,4 @@ pub(crate) fn deserialize<'de, D: Deserializer<'de>, M: Name + Default>(
     let bytes = Option::<Bytes>::deserialize(deserializer)?;
     let message = bytes.map(|bytes| decode(bytes).map(Proto));
     message.transpose().map_err(serde::de::Error::custom)
-}
-
-/// Cuts the chains in requests.
-pub(crate) struct Cut;
-
-impl RequestEdit for Cut {
-    fn edit<M: Name + Default>(&self, request: &mut Proto<M>) {
-        let holder = Holder::named(&M::full_name());
-        if let Some(cut) = holder.and_then(|holder| holder.cut(&request.encode_to_vec(), 0, 0)) {
-            *request = Proto(M::decode(Bytes::from(cut)).expect("a cut request is less deep"));
-        }
-    }
 }

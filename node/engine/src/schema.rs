@@ -78,62 +78,50 @@ impl Schema {
         M::decode(Bytes::from(known))
     }
 
-    /// Returns a mutation whose requests have only known fields.
-    pub(crate) fn known_part(&self, mutation: &Mutation) -> Mutation {
-        let mut known = mutation.clone();
-        self.edit_all(&mut known);
-        known
-    }
-}
-
-impl RequestEdit for Schema {
-    fn edit<M: Name + Default>(&self, request: &mut Proto<M>) {
+    fn strip<M: Message + Name + Default>(&self, request: &mut Proto<M>) {
         let known = self.decode(&request.encode_to_vec());
         *request = Proto(known.expect("what was just encoded can be decoded"));
     }
-}
 
-/// Changes Temporal's messages inside a mutation, whatever their type.
-pub(crate) trait RequestEdit {
-    fn edit<M: Name + Default>(&self, request: &mut Proto<M>);
-
-    fn edit_all(&self, mutation: &mut Mutation) {
-        match mutation {
-            Mutation::RegisterNamespace { request, .. } => self.edit(request),
-            Mutation::UpdateNamespace(request) => self.edit(request),
-            Mutation::StartWorkflowExecution(request) => self.edit(request),
-            Mutation::SignalWorkflowExecution(request) => self.edit(request),
-            Mutation::SignalWithStartWorkflowExecution(request) => self.edit(request),
-            Mutation::RequestCancelWorkflowExecution(request) => self.edit(request),
-            Mutation::TerminateWorkflowExecution(request) => self.edit(request),
-            Mutation::RespondWorkflowTaskCompleted { request, .. } => self.edit(request),
-            Mutation::RespondWorkflowTaskFailed { request, .. } => self.edit(request),
-            Mutation::RespondActivityTaskCompleted { request, .. } => self.edit(request),
-            Mutation::RespondActivityTaskFailed { request, .. } => self.edit(request),
-            Mutation::RespondActivityTaskCanceled { request, .. } => self.edit(request),
-            Mutation::RecordActivityTaskHeartbeat { request, .. } => self.edit(request),
-            Mutation::UpdateWorkflowExecution(request) => self.edit(request),
+    /// Returns a mutation whose requests have only known fields.
+    pub(crate) fn known_part(&self, mutation: &Mutation) -> Mutation {
+        let mut known = mutation.clone();
+        match &mut known {
+            Mutation::RegisterNamespace { request, .. } => self.strip(request),
+            Mutation::UpdateNamespace(request) => self.strip(request),
+            Mutation::StartWorkflowExecution(request) => self.strip(request),
+            Mutation::SignalWorkflowExecution(request) => self.strip(request),
+            Mutation::SignalWithStartWorkflowExecution(request) => self.strip(request),
+            Mutation::RequestCancelWorkflowExecution(request) => self.strip(request),
+            Mutation::TerminateWorkflowExecution(request) => self.strip(request),
+            Mutation::RespondWorkflowTaskCompleted { request, .. } => self.strip(request),
+            Mutation::RespondWorkflowTaskFailed { request, .. } => self.strip(request),
+            Mutation::RespondActivityTaskCompleted { request, .. } => self.strip(request),
+            Mutation::RespondActivityTaskFailed { request, .. } => self.strip(request),
+            Mutation::RespondActivityTaskCanceled { request, .. } => self.strip(request),
+            Mutation::RecordActivityTaskHeartbeat { request, .. } => self.strip(request),
+            Mutation::UpdateWorkflowExecution(request) => self.strip(request),
             Mutation::ExecuteMultiOperation { start, update } => {
-                self.edit(start);
-                self.edit(update);
+                self.strip(start);
+                self.strip(update);
             }
-            Mutation::ResetWorkflowExecution(request) => self.edit(request),
-            Mutation::ShutdownWorkerInstance(request) => self.edit(request),
-            Mutation::StartActivityExecution(request) => self.edit(request),
-            Mutation::RequestCancelActivityExecution(request) => self.edit(request),
-            Mutation::TerminateActivityExecution(request) => self.edit(request),
-            Mutation::DeleteActivityExecution(request) => self.edit(request),
-            Mutation::CreateSchedule(request) => self.edit(request),
-            Mutation::UpdateSchedule(request) => self.edit(request),
-            Mutation::PatchSchedule(request) => self.edit(request),
-            Mutation::DeleteSchedule(request) => self.edit(request),
-            Mutation::StartBatchOperation(request) => self.edit(request),
-            Mutation::StopBatchOperation(request) => self.edit(request),
-            Mutation::UpdateTaskQueueConfig(request) => self.edit(request),
-            Mutation::UpdateWorkflowExecutionOptions(request) => self.edit(request),
+            Mutation::ResetWorkflowExecution(request) => self.strip(request),
+            Mutation::ShutdownWorkerInstance(request) => self.strip(request),
+            Mutation::StartActivityExecution(request) => self.strip(request),
+            Mutation::RequestCancelActivityExecution(request) => self.strip(request),
+            Mutation::TerminateActivityExecution(request) => self.strip(request),
+            Mutation::DeleteActivityExecution(request) => self.strip(request),
+            Mutation::CreateSchedule(request) => self.strip(request),
+            Mutation::UpdateSchedule(request) => self.strip(request),
+            Mutation::PatchSchedule(request) => self.strip(request),
+            Mutation::DeleteSchedule(request) => self.strip(request),
+            Mutation::StartBatchOperation(request) => self.strip(request),
+            Mutation::StopBatchOperation(request) => self.strip(request),
+            Mutation::UpdateTaskQueueConfig(request) => self.strip(request),
+            Mutation::UpdateWorkflowExecutionOptions(request) => self.strip(request),
             Mutation::OperateActivities { operation, .. } => {
                 if let ActivityOperation::UpdateOptions { options, .. } = operation {
-                    self.edit(&mut **options);
+                    self.strip(&mut **options);
                 }
             }
             Mutation::Bootstrap { .. }
@@ -159,6 +147,7 @@ pub(crate) trait RequestEdit {
             | Mutation::DeleteNamespace { .. }
             | Mutation::RemoveSearchAttributes { .. } => {}
         }
+        known
     }
 }
 

@@ -12,7 +12,7 @@ pub mod fuzz;
 mod malformed;
 mod method;
 
-use self::body::{CollectError, Guarded, collect, frame, full, message, unpack};
+use self::body::{CollectError, Guarded, collect, cut_failures, frame, full, message, unpack};
 use self::channels::Channels;
 use self::method::Method;
 use super::call::{Arrived, FORWARDED_HEADER, POLL_HEADER, parse_timeout, poll_text, timeout_text};
@@ -155,6 +155,9 @@ where
         let body = match collect(body).await {
             Ok(body) => body,
             Err(CollectError::TooLarge(bytes)) => return Err(too_large(bytes)),
+            Err(CollectError::SeveralMessages) => {
+                return Err(Status::internal("the request has more than one message"));
+            }
             Err(CollectError::Broken(error)) => return Err(Status::cancelled(error.to_string())),
         };
         let timeout = parts
@@ -162,17 +165,19 @@ where
             .get("grpc-timeout")
             .and_then(|value| parse_timeout(value.to_str().ok()?));
         let deadline = arrived + timeout.unwrap_or(NO_DEADLINE).min(NO_DEADLINE);
+        let body = unpack(&parts.headers, body);
+        // The body changes here, and the leader refuses a body of another length than announced.
+        parts.headers.remove(http::header::CONTENT_LENGTH);
+        if !forwarded {
+            *route = Route::read(method.name(), message(&body));
+        }
+        // Also for a forwarded call, because the other node may run an older program.
+        self.api.check_size(method.name(), message(&body))?;
+        let body = cut_failures(method.name(), body);
         if forwarded {
-            // The other node may run an older program, which does not check this.
-            self.api.check_size(method.name(), message(&body))?;
             // Only one hop: the node that forwarded the call searches for the leader again.
             return self.local(Request::from_parts(parts, full(body))).await;
         }
-        let body = unpack(&parts.headers, body);
-        // An unpacked body is longer, and the leader refuses a body of another length than announced.
-        parts.headers.remove(http::header::CONTENT_LENGTH);
-        *route = Route::read(method.name(), message(&body));
-        self.api.check_size(method.name(), message(&body))?;
         if !method.is_poll() {
             let answer = self.forward(method, parts, body, arrived, deadline).await;
             if method.is_shutdown_worker() {

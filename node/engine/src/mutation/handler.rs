@@ -4,11 +4,9 @@
 //! [`Handler`], and add it to the list at the end of this file.
 
 use super::Mutation;
-use crate::causes;
 use crate::id::{QueueKey, RunRef};
 use crate::reply::{Fault, Refusal, Reply, Stop};
 use crate::rules::Rule;
-use crate::schema::RequestEdit;
 use crate::tables::{Tables, WriteSet};
 
 /// Where a mutation comes from. This decides what happens when a run's history exceeds its limit.
@@ -48,12 +46,11 @@ pub(crate) trait Handler {
 }
 
 impl Mutation {
-    /// Prepares a caller's mutation for the log: cuts chains of failures, and checks limits.
+    /// Checks the limits of a caller's mutation before it is proposed.
     ///
     /// # Errors
     /// A refusal that names the limit.
-    pub fn admit(&mut self, tables: &dyn Tables) -> Result<(), Refusal> {
-        causes::Cut.edit_all(self);
+    pub fn admit(&self, tables: &dyn Tables) -> Result<(), Refusal> {
         match self.check(tables) {
             Err(Stop::Refused(refusal) | Stop::RefusedWithChanges(refusal)) => Err(refusal),
             // `apply` meets the same fault, and reports it.

@@ -5,7 +5,7 @@ use crate::story::{command, start_request};
 use crate::world::World;
 use prost::Message;
 use std::sync::Arc;
-use steadfast_engine::causes::{FAILURES_MAX, REMOVED};
+use steadfast_engine::causes::{FAILURES_MAX, REMOVED, cut_request};
 use steadfast_engine::mutation::{
     ActivityOperation, ActivitySelection, ActivityTarget, SelectedActivities,
 };
@@ -146,7 +146,7 @@ fn large_settings_are_refused_before_the_proposal() {
     for mut world in worlds() {
         let most = data_for(&mut world, MIB as u64);
         assert_eq!(namespace_data(most).admit(&world.memory), Ok(()));
-        for mut mutation in [
+        for mutation in [
             namespace_data(most + 1),
             setting("key", format!("{:?}", "x".repeat(MIB))),
         ] {
@@ -243,11 +243,16 @@ fn messages(failure: Option<&Failure>) -> Vec<&str> {
     failures.map(|failure| failure.message.as_str()).collect()
 }
 
+fn received<M: prost::Name + Default>(request: &M) -> M {
+    let (method, bytes) = (
+        M::NAME.strip_suffix("Request").unwrap(),
+        request.encode_to_vec(),
+    );
+    M::decode(&*cut_request(method, &bytes).unwrap_or(bytes)).unwrap()
+}
+
 #[test]
-fn chains_of_failures_are_cut_before_the_proposal() {
-    let mut world = World::new();
-    world.start();
-    let token = world.task("q").token;
+fn chains_of_failures_are_cut_in_requests() {
     for (failures, last) in [
         (FAILURES_MAX, "failed"),
         (FAILURES_MAX + 1, REMOVED),
@@ -259,11 +264,7 @@ fn chains_of_failures_are_cut_before_the_proposal() {
             continued_failure: chain(failures),
             ..start_request()
         };
-        let mut start = Mutation::StartWorkflowExecution(Proto(request));
-        start.admit(&world.memory).unwrap();
-        let Mutation::StartWorkflowExecution(Proto(mut request)) = start else {
-            unreachable!()
-        };
+        let mut request = received(&request);
         assert_eq!(
             messages(request.continued_failure.take().as_ref()),
             expected
@@ -274,18 +275,10 @@ fn chains_of_failures_are_cut_before_the_proposal() {
             failure: chain(failures),
             ..Rejection::default()
         };
-        let request = Proto(wire::RespondWorkflowTaskCompletedRequest {
+        let request = received(&wire::RespondWorkflowTaskCompletedRequest {
             messages: vec![answer(1, &rejection), answer(2, &rejection)],
             ..Default::default()
         });
-        let mut completion = Mutation::RespondWorkflowTaskCompleted {
-            token: token.clone(),
-            request,
-        };
-        completion.admit(&world.memory).unwrap();
-        let Mutation::RespondWorkflowTaskCompleted { request, .. } = completion else {
-            unreachable!()
-        };
         assert_eq!(request.messages.len(), 2);
         for message in &request.messages {
             let rejection: Rejection = message.body.as_ref().unwrap().to_msg().unwrap();

@@ -11,6 +11,7 @@ use http_body_util::{BodyExt, Full};
 use std::io::Read;
 use std::pin::Pin;
 use std::task::{Context, Poll};
+use steadfast_engine::causes;
 use steadfast_engine::mutation::TaskToken;
 use tonic::Status;
 use tonic::body::Body;
@@ -28,6 +29,8 @@ const ANSWER_BYTES_MAX: usize = 128 * 1024 * 1024;
 pub(super) enum CollectError {
     /// The body is over the limit. Holds its announced size, if known.
     TooLarge(Option<u64>),
+    /// Bytes follow the first message.
+    SeveralMessages,
     /// The caller has disconnected.
     Broken(Status),
 }
@@ -65,11 +68,20 @@ pub(super) async fn collect(mut body: Body) -> Result<Bytes, CollectError> {
             return Err(CollectError::TooLarge(announced));
         }
     }
-    Ok(if whole.is_empty() {
+    let request = if whole.is_empty() {
         first
     } else {
         whole.freeze()
-    })
+    };
+    match request.split_first_chunk::<FRAME_HEADER>() {
+        // tonic would decode all messages, but the checks of a request see only a single one.
+        Some(([_, length @ ..], rest))
+            if rest.len() as u64 > u64::from(u32::from_be_bytes(*length)) =>
+        {
+            Err(CollectError::SeveralMessages)
+        }
+        Some(_) | None => Ok(request),
+    }
 }
 
 /// Decompresses a request once, for all code that reads it. A request that cannot be decompressed
@@ -92,6 +104,11 @@ fn unpacked(packed: &[u8]) -> Option<Bytes> {
     Some(whole.into())
 }
 
+/// Cuts chains of failures that are too deep to be decoded, here or after they were stored.
+pub(super) fn cut_failures(method: &str, request: Bytes) -> Bytes {
+    causes::cut_request(method, message(&request)).map_or(request, |cut| framed(&cut))
+}
+
 /// Returns a request's message. The message is empty if the request is still compressed or is not a
 /// single frame.
 pub(super) fn message(request: &[u8]) -> &[u8] {
@@ -112,16 +129,20 @@ pub(super) fn full(bytes: Bytes) -> Body {
     Body::new(Full::new(bytes))
 }
 
+fn framed(message: &[u8]) -> Bytes {
+    let mut data = BytesMut::with_capacity(FRAME_HEADER + message.len());
+    data.put_u8(PLAIN);
+    data.put_u32(u32::try_from(message.len()).unwrap_or(u32::MAX));
+    data.extend_from_slice(message);
+    data.freeze()
+}
+
 /// Returns a successful answer with one message.
 pub(super) fn frame(message: Bytes) -> Response<Body> {
-    let mut data = BytesMut::with_capacity(FRAME_HEADER + message.len());
-    data.put_u8(0);
-    data.put_u32(u32::try_from(message.len()).unwrap_or(u32::MAX));
-    data.extend_from_slice(&message);
     let mut trailers = HeaderMap::new();
     trailers.insert("grpc-status", HeaderValue::from_static("0"));
     let whole = WholeAnswer {
-        data: data.freeze(),
+        data: framed(&message),
         trailers: Some(trailers),
     };
     let mut response = Response::new(whole.into_body());
@@ -267,6 +288,13 @@ mod tests {
         assert_eq!(unpack(&headers, packed), plain);
         assert_eq!(unpack(&headers, plain.clone()), plain);
         assert_eq!(message(&plain), b"text");
+    }
+
+    #[tokio::test]
+    async fn a_second_message_is_refused() {
+        let two = [request(PLAIN, b"one"), request(PLAIN, b"")].concat();
+        let collected = collect(full(two.into())).await;
+        assert!(matches!(collected, Err(CollectError::SeveralMessages)));
     }
 
     #[test]

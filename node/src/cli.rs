@@ -135,7 +135,15 @@ impl From<ConfigError> for Failure {
 
 /// Runs a command line. Exit code 0 means success, 1 failure, 2 wrong usage.
 pub fn run(args: Vec<OsString>) -> ExitCode {
-    let cli = match parse(&args) {
+    run_built_from("unknown", args)
+}
+
+/// Like [`run`], and `--version` names this commit.
+#[must_use]
+pub fn run_built_from(commit: &str, args: Vec<OsString>) -> ExitCode {
+    let (version, engine) = (env!("CARGO_PKG_VERSION"), steadfast_engine::ENGINE_VERSION);
+    let version = format!("{version} (commit {commit}, engine version {engine})");
+    let cli = match parse(&args, version.leak()) {
         Ok(cli) => cli,
         Err(ParseError::Shown(text)) => {
             // The reader of `--help` may be gone (`| head`), which is no failure.
@@ -212,9 +220,9 @@ enum ParseError {
     Wrong(Failure),
 }
 
-fn parse(args: &[OsString]) -> Result<Cli, ParseError> {
+fn parse(args: &[OsString], version: &'static str) -> Result<Cli, ParseError> {
     let file = std::env::var_os("STEADFAST_CONFIG");
-    let command = config::with_file(Cli::command(), args, file)
+    let command = config::with_file(Cli::command().version(version), args, file)
         .map_err(|error| ParseError::Wrong(error.into()))?;
     let matches = command
         .try_get_matches_from(args)
@@ -295,7 +303,7 @@ mod tests {
 
     fn wrong(args: &[&str]) -> String {
         let args: Vec<OsString> = args.iter().map(OsString::from).collect();
-        match parse(&args) {
+        match parse(&args, "") {
             Ok(_) => panic!("accepted"),
             Err(ParseError::Shown(text)) => panic!("shown: {text}"),
             Err(ParseError::Wrong(failure)) => failure.to_string(),

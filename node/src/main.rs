@@ -8,5 +8,5 @@ use std::process::ExitCode;
 static ALLOCATOR: MiMalloc = MiMalloc;
 
 fn main() -> ExitCode {
-    steadfast::cli::run(std::env::args_os().collect())
+    steadfast::cli::run_built_from(steadfast_commit::commit!(), std::env::args_os().collect())
 }

@@ -131,13 +131,21 @@ fn a_wrong_value_of_the_dynamic_configuration_is_refused_from_each_source() {
 }
 
 #[test]
-fn version_is_our_own() {
+fn version_names_program_commit_and_engine() {
     let output = steadfast(&["--version"], &[]);
     assert!(output.status.success());
     let text = String::from_utf8(output.stdout).unwrap();
+    let mut git = std::process::Command::new("git");
+    git.args(["--git-dir=../.git", "rev-parse", "--short=7", "HEAD"]);
+    let head = git.output().ok().filter(|output| output.status.success());
+    let commit = head.map_or("unknown".into(), |head| {
+        String::from_utf8(head.stdout).unwrap()
+    });
+    let (version, engine) = (env!("CARGO_PKG_VERSION"), steadfast_engine::ENGINE_VERSION);
+    let commit = commit.trim();
     assert_eq!(
-        text.trim(),
-        format!("steadfast {}", env!("CARGO_PKG_VERSION"))
+        text,
+        format!("steadfast {version} (commit {commit}, engine version {engine})\n")
     );
 }
 

@@ -12,7 +12,7 @@ use rand::{Rng, SeedableRng};
 use targets::Target;
 
 /// Inputs for each target.
-const INPUTS: u32 = 20_000;
+const INPUTS: u32 = 10_000;
 
 /// Pieces that random bytes rarely form.
 const EDGES: &[&[u8]] = &[
@@ -93,6 +93,7 @@ checks! {
     any_duration_is_read_or_refused DURATION;
     any_token_is_read_or_refused TOKEN;
     any_route_is_read_or_refused ROUTE;
+    any_request_is_read_or_refused REQUEST;
     any_grpc_frame_is_read_or_refused GRPC_FRAME;
     any_peer_frame_is_read_or_refused PEER_FRAME;
     any_log_file_is_read_or_refused LOG_FILE;

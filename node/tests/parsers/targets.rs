@@ -78,6 +78,12 @@ pub const ROUTE: Target = Target {
     samples: api::routes,
 };
 
+pub const REQUEST: Target = Target {
+    name: "request",
+    read: api::read_request,
+    samples: api::requests,
+};
+
 pub const GRPC_FRAME: Target = Target {
     name: "grpc_frame",
     read: api::read_grpc_frame,

@@ -139,6 +139,8 @@ fn spec(mut given: ScheduleSpec) -> bool {
         let next = spec.next(after, "seed");
         assert_eq!(next, stored.next(after, "seed"));
         let Some(next) = next else { break };
+        let searched = spec.search(after, next.nominal, "seed", &Budget::new(1));
+        assert_eq!(searched, Search::Found(next));
         assert!(after < next.nominal && next.nominal <= next.actual);
         after = next.nominal;
     }

@@ -4,12 +4,17 @@
 use super::body;
 use crate::api::route::Route;
 use crate::api::token::{self, AnyTask};
-use crate::api::{MESSAGE_BYTES_MAX, call};
+use crate::api::{MESSAGE_BYTES_MAX, call, oversize};
 use bytes::Bytes;
 use http::{HeaderMap, HeaderValue};
 use prost::Message;
 use std::io::Read;
-use steadfast_proto::temporal::workflowservice::v1::SignalWorkflowExecutionRequest;
+use steadfast_engine::causes;
+use steadfast_proto::temporal::failure::v1::Failure;
+use steadfast_proto::temporal::protocol::v1 as protocol;
+use steadfast_proto::temporal::workflowservice::v1::{
+    RespondWorkflowTaskFailedRequest, SignalWorkflowExecutionRequest,
+};
 
 const TASK_TOKEN: &[u8] = b"\x11\x07\x01\x03\x05order\x09\x03run\x0a\x00\x04\x07";
 /// A request with a namespace and an execution.
@@ -85,6 +90,47 @@ pub fn read_route(input: &[u8]) -> bool {
         );
     }
     routes.iter().any(|route| !route.id.is_empty())
+}
+
+/// Returns requests with a short and a long chain of failures, each also inside an `Any`.
+pub fn requests() -> Vec<Vec<u8>> {
+    let request = |failures: u32| {
+        let failure = (1..failures).fold(Failure::default(), |cause, _| Failure {
+            cause: Some(Box::new(cause)),
+            ..Failure::default()
+        });
+        let body = Some(prost_types::Any {
+            type_url: "/temporal.api.failure.v1.Failure".to_owned(),
+            value: failure.encode_to_vec(),
+        });
+        RespondWorkflowTaskFailedRequest {
+            failure: Some(failure),
+            messages: vec![protocol::Message {
+                body,
+                ..Default::default()
+            }],
+            ..Default::default()
+        }
+    };
+    [2, causes::FAILURES_MAX + 2]
+        .map(|failures| request(failures).encode_to_vec())
+        .into()
+}
+
+/// Measures a request and cuts its failures. A valid request must stay valid, with a short chain.
+pub fn read_request(input: &[u8]) -> bool {
+    type Request = RespondWorkflowTaskFailedRequest;
+    // Small requests are not measured, so a task token of 1 KiB comes first.
+    let large = [&b"\x0a\x80\x08"[..], &[0; 1_024], input].concat();
+    let fits = oversize::check("RespondWorkflowTaskFailed", &large, &|| 1_000).is_ok();
+    let cut = causes::cut::<Request>(Bytes::copy_from_slice(input));
+    if Request::decode(input).is_err() {
+        return false;
+    }
+    let cut = Request::decode(cut).expect("a cut request is valid");
+    let mut chain = std::iter::successors(cut.failure.as_ref(), |failure| failure.cause.as_deref());
+    assert!(chain.nth(causes::FAILURES_MAX as usize).is_none());
+    fits
 }
 
 fn frame(flag: u8, message: &[u8]) -> Vec<u8> {

@@ -119,7 +119,7 @@ async fn run(seed: u64, engine_version: Option<u32>) {
     }
     println!("all: {all}");
     nodes.assert_no_panic();
-    assert!(faults.is_empty(), "{faults:#?}");
+    assert!(faults.is_empty(), "{faults:#?}\n{}", nodes.last_words());
 
     nodes.assert_sound().await;
     nodes.restart().await;

@@ -43,7 +43,12 @@ pub(crate) async fn follow(scene: &mut Scene, rpc: &Rpc) -> Result<(), Stop> {
     } else if rpc.is("TaskQueue Worker") {
         send_all(scene, "DescribeTaskQueue DescribeWorker").await?;
     }
-    unless_refused(follow_workflow(scene, rpc).await).map(drop)
+    unless_refused(follow_workflow(scene, rpc).await)?;
+    if rpc.is("StartBatch") {
+        // A job with many executions would keep the nodes busy.
+        send_all(scene, "StopBatchOperation").await?;
+    }
+    Ok(())
 }
 
 async fn send_all(scene: &mut Scene, rpcs: &str) -> Result<(), Stop> {

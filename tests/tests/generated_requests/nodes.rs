@@ -78,6 +78,16 @@ impl Nodes {
         callers
     }
 
+    /// Returns the last lines of each node, which say why it has ended.
+    pub(crate) fn last_words(&self) -> String {
+        let words = self.cluster.ids().into_iter().map(|id| {
+            let output = self.cluster.output(id);
+            let start = output.floor_char_boundary(output.len().saturating_sub(1_000));
+            format!("node {id}: …{}", &output[start..])
+        });
+        words.collect::<Vec<_>>().join("\n")
+    }
+
     pub(crate) fn assert_no_panic(&self) {
         let signs = [
             "panic",

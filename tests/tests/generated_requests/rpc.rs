@@ -15,8 +15,9 @@ pub(crate) const PATIENCE: Duration = Duration::from_secs(60);
 /// The deadline of a call that may wait for something that never happens.
 pub(crate) const SHORT_WAIT: Duration = Duration::from_millis(2_200);
 pub(crate) const PAUSE: Duration = Duration::from_millis(20);
-/// A busy machine causes these errors, and clients retry them.
-const TRANSIENT: [&str; 4] = [
+/// A busy machine or the end of an old connection causes these errors, and clients retry them.
+const TRANSIENT: [&str; 5] = [
+    "operation was canceled",
     "no leader",
     "not the leader",
     "the outcome is unknown",

@@ -260,6 +260,19 @@ pub(super) mod tests {
         }
     }
 
+    #[test]
+    fn one_returned_task_too_many_leaves_the_oldest_to_its_time_out() {
+        let (deliveries, token) = (Deliveries::default(), token(&task()).clone());
+        for claim in 0..=RETURNS_MAX as u64 {
+            deliveries.tell_leader(TaskToken {
+                claim,
+                ..token.clone()
+            });
+        }
+        let claims = deliveries.returned().into_iter().map(|token| token.claim);
+        assert!(claims.eq(1..=RETURNS_MAX as u64));
+    }
+
     #[tokio::test(start_paused = true)]
     async fn returned_tasks_that_do_not_fit_a_message_follow_in_the_next() {
         for (id_bytes, fit) in [(1, REPORTED_RETURNS_MAX), (4_000, 10)] {

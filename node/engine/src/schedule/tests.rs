@@ -262,6 +262,26 @@ fn a_read_finds_sparse_times_in_slices() {
 }
 
 #[test]
+fn a_read_of_1001_times_continues_after_the_last_one() {
+    let cluster = Cluster::new(
+        3,
+        MUTATION_STEPS,
+        definition(EACH_MINUTE, &[], Policy::Skip),
+    );
+    let mut from = at(0);
+    for count in [1_000, 1] {
+        let search = MatchingTimes::new(&cluster.memory, &cluster.stored(), from, at(1_001 * 60));
+        let mut search = search.unwrap();
+        while !search.is_at_end() {
+            search.advance(&Budget::new(1_000));
+        }
+        let times = search.into_times();
+        assert_eq!(times.len(), count);
+        from = Timestamp::from_proto(&times[count - 1]);
+    }
+}
+
+#[test]
 fn more_times_than_one_mutation_takes_all_start() {
     for steps in [0, MUTATION_STEPS] {
         let mut cluster = Cluster::new(3, steps, definition(EACH_MINUTE, &[], Policy::AllowAll));

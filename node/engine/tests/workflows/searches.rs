@@ -300,3 +300,27 @@ fn a_search_for_few_executions_reads_few_records() {
         );
     }
 }
+
+#[test]
+fn all_401_runs_of_an_id_are_found() {
+    let mut world = World::without_checks();
+    world.start();
+    world.decide("q", Vec::new());
+    for _ in 0..400 {
+        world.call(crate::requests::reset("", 4)).unwrap();
+    }
+    assert_eq!(
+        found(&world, &world.memory, "WorkflowId = 'main'").len(),
+        401
+    );
+}
+
+#[test]
+fn executions_of_10001_types_are_counted_by_their_rows() {
+    let mut world = World::without_checks();
+    for number in 0..10_001 {
+        start(&mut world, number * 20, &number.to_string());
+    }
+    assert_eq!(total(&world, &world.memory, ""), None);
+    assert_eq!(found(&world, &world.memory, "").len(), 10_001);
+}

@@ -123,3 +123,12 @@ async fn many_entries_without_a_task_are_dropped_in_several_looks() {
     assert!(backlog.next(is_last).unwrap().is_some());
     assert!(!backlog.has_more() && backlog.is_empty());
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_full_backlog_reads_on_when_a_task_has_left() {
+    let mut backlog = backlog(true, None);
+    add(&mut backlog, 3, "", 0..TASKS_MAX as u64);
+    assert!(!backlog.has_more());
+    assert_eq!(take(&mut backlog, 1), [0]);
+    assert!(backlog.has_more());
+}

@@ -258,13 +258,18 @@ fn one_line(text: &str) -> String {
     lines.join("; ").replace(":; ", ": ")
 }
 
+/// Prints a line to the standard error.
+fn complain(line: &str) {
+    // Ignores a closed standard error: there is no other place for the message.
+    writeln!(std::io::stderr(), "steadfast: {line}").ok();
+}
+
 fn report_result(result: Result<(), Failure>) -> ExitCode {
     let Err(failure) = result else {
         return ExitCode::SUCCESS;
     };
     let line = failure.to_string().replace('\n', " ");
-    // Ignores a closed standard error: there is no other place for the message.
-    writeln!(std::io::stderr(), "steadfast: {line}").ok();
+    complain(&line);
     match failure {
         Failure::Failed(_) => ExitCode::from(1),
         Failure::Usage(_) => ExitCode::from(2),

@@ -124,6 +124,14 @@ async fn operators_manage_namespaces_and_search_attributes() {
     let Some((_cluster, temporal)) = Temporal::on_cluster("shop").await else {
         return;
     };
+    // A node renews its status twice a second.
+    let is_healthy = async || match temporal.output("operator cluster health") {
+        (true, _) => Ok(()),
+        (false, text) => Err(steadfast_tests::Error::TimedOut(text)),
+    };
+    steadfast_tests::wait_for(std::time::Duration::from_secs(30), is_healthy)
+        .await
+        .unwrap();
     temporal.prints("operator cluster health", &["SERVING"]);
     temporal.run("operator namespace update --retention 3d --description a_shop");
     let described = ["shop", "a shop", "72h0m0s", "Registered"];

@@ -84,12 +84,12 @@ async fn the_rules_change_for_all_at_once_when_every_node_knows_them() -> Result
         &format!("node 3 knows engine versions up to {ENGINE_VERSION}"),
     )
     .await?;
+    let held = steadfast_until_done(&raise(&cluster, &[]), LIMIT).await?;
     assert_eq!(
-        steadfast_until_done(&raise(&cluster, &[]), LIMIT)
-            .await?
-            .out,
+        held.out,
         format!("the engine version is {ENGINE_VERSION}\n")
     );
+    assert!(held.err.contains("node 3 knows no newer"), "{}", held.err);
     assert_eq!(cause(&cluster, "mixed").await?, "");
 
     // A node that is down might come back with the old program.

@@ -13,14 +13,10 @@ mod search_index;
 mod update;
 
 use crate::reply::Fault;
-use crate::tables::keys::{key_after, prefix_end};
-use crate::tables::{Key, Record, Run, Tables};
-use std::sync::Arc;
+use crate::tables::{Key, Record, Records, Run, Tables};
 
 /// Limits the violations in a report: one is enough to show that the state is wrong.
 const VIOLATIONS_MAX: usize = 20;
-/// Number of records per scan.
-const SLICE: usize = 1_000;
 
 /// Checks the whole state and returns the violations. Reads every record.
 pub fn check_state(tables: &dyn Tables) -> Result<Vec<String>, Fault> {
@@ -87,18 +83,11 @@ fn for_each(
     prefix: &[u8],
     mut visit: impl FnMut(&Key, &Record),
 ) -> Result<(), Fault> {
-    let end = prefix_end(prefix);
-    let mut from = Key::copy_from_slice(prefix);
-    loop {
-        let slice: Vec<(Key, Arc<Record>)> = tables.scan(&from, &end, SLICE, false)?;
-        for (key, record) in &slice {
-            visit(key, record);
-        }
-        let Some((last, _)) = slice.last().filter(|_| slice.len() == SLICE) else {
-            return Ok(());
-        };
-        from = key_after(last);
+    for found in Records::under(tables, prefix) {
+        let (key, record) = found?;
+        visit(&key, &record);
     }
+    Ok(())
 }
 
 fn count(tables: &dyn Tables, prefix: &[u8]) -> Result<u64, Fault> {

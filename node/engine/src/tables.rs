@@ -22,6 +22,7 @@ mod posting;
 mod quarantine;
 mod queue;
 mod queue_config;
+mod records;
 mod request;
 mod run;
 mod schedule;
@@ -33,6 +34,7 @@ mod write_set;
 pub use activity::{Activity, ActivityFields, ActivityState, PauseFields};
 pub use activity_run::{ActivityRun, EndRequest};
 pub use batch::{BatchJob, BatchProgress};
+pub(crate) use capacity::RECORDS_FULL;
 pub use capacity::{KEY_BYTES_MAX, RECORD_BYTES_MAX};
 pub use child::Child;
 pub use closed_queue::{ClosedQueue, RETENTION as CLOSED_QUEUE_RETENTION};
@@ -49,6 +51,7 @@ pub use outbox::{
 };
 pub use posting::Tag;
 pub use queue::{QueueTask, QueueTaskFields};
+pub(crate) use records::Records;
 pub use request::RequestRecord;
 pub use run::{
     BranchPart, CloseState, LastCompletion, ParentRef, ResetPoint, RetryState, Run, RunFields,

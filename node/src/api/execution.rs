@@ -3,6 +3,7 @@
 use super::answer::{self, Events};
 use super::status::{convert_fault, convert_refusal, invalid};
 use super::{Api, RequiredState, validate};
+use crate::readers::Lane;
 use crate::shard::Class;
 use std::collections::BTreeMap;
 use steadfast_engine::effect::AssignedTask;
@@ -10,6 +11,9 @@ use steadfast_engine::read::{describe, namespace, resolve};
 use steadfast_engine::{Mutation, Reply};
 use steadfast_proto::temporal::workflowservice::v1 as wire;
 use tonic::{Request, Status};
+
+/// A description with more pending activities and children is read on another thread.
+const SMALL_DESCRIPTION_MAX: u64 = 32;
 
 pub(crate) async fn start_workflow_execution(
     api: &Api,
@@ -230,5 +234,10 @@ pub(crate) async fn describe_workflow_execution(
             .unwrap_or_default(),
         None => String::new(),
     };
-    describe::workflow_execution(&view, &run, parent_namespace_id).map_err(to_status)
+    let is_small = run.pending_activities + run.pending_children <= SMALL_DESCRIPTION_MAX;
+    let read = move || describe::workflow_execution(&view, &run, parent_namespace_id);
+    match is_small {
+        true => read().map_err(to_status),
+        false => Ok(api.shard.readers().once(Lane::Long, read).await?),
+    }
 }

@@ -8,7 +8,7 @@ mod survey;
 pub use dynamic_config::ConfigAction;
 pub use quarantine::QuarantineAction;
 
-use crate::cli::{Failure, Output, one_thread_runtime, say};
+use crate::cli::{Failure, Output, complain, one_thread_runtime, say};
 use crate::config;
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -193,6 +193,9 @@ async fn act(args: ClusterArgs) -> Result<(), Failure> {
             let version = change(leader.raise_engine_version(request))
                 .await?
                 .engine_version;
+            if to == 0 {
+                warn_of_older_nodes(&status, version);
+            }
             done(
                 args.output,
                 &format!("the engine version is {version}"),
@@ -204,6 +207,23 @@ async fn act(args: ClusterArgs) -> Result<(), Failure> {
             let mut leader = leader_of(&mut near, &status).await?;
             transfer_leader(&mut leader, to, to == status.leader, args.output).await
         }
+    }
+}
+
+/// Says which nodes keep the cluster at an engine version although others know a newer one.
+fn warn_of_older_nodes(status: &admin::StatusResponse, version: u32) {
+    let (newer, older): (Vec<_>, Vec<_>) = status
+        .nodes
+        .iter()
+        .partition(|node| node.newest_engine_version > version);
+    if newer.is_empty() {
+        return;
+    }
+    for member in older.iter().filter_map(|node| node.member.as_ref()) {
+        complain(&format!(
+            "node {} knows no newer engine version; upgrade it, then run this command again",
+            member.id
+        ));
     }
 }
 

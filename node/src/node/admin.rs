@@ -4,6 +4,7 @@ use super::backup::Backups;
 use crate::api::{Admin, AdminError, BackupStream};
 use crate::shard::{RaiseError, Shard, Unavailable};
 use std::time::Duration;
+use steadfast_engine::quarantine;
 use steadfast_engine::read::namespace;
 use steadfast_proto::internal::admin::v1 as wire;
 use steadfast_raft::{MembershipError, Peer, RaftNode};
@@ -156,6 +157,11 @@ impl Admin for NodeAdmin {
                 "the states of the nodes differ"
             };
             problems.push(format!("node {node_id} does not serve: {why}"));
+        }
+        if quarantine::list(&self.shard.view(), 0, 1).is_ok_and(|runs| !runs.is_empty()) {
+            problems.push(
+                "executions are quarantined: see `steadfast cluster quarantine list`".to_owned(),
+            );
         }
         wire::HealthResponse {
             node_id,

@@ -53,9 +53,7 @@ async fn poll(client: &mut WorkflowServiceClient<Channel>) -> String {
 async fn command(node: &Node, args: &[&str]) -> (Option<i32>, String) {
     let mut command = steadfast_test_nodes::without_settings(env!("CARGO_BIN_EXE_steadfast"));
     let address = node.addresses().grpc.to_string();
-    command
-        .args(["cluster", "--address", &address, "quarantine"])
-        .args(args);
+    command.args(["cluster", "--address", &address]).args(args);
     let output = tokio::process::Command::from(command)
         .output()
         .await
@@ -95,24 +93,32 @@ async fn a_broken_workflow_is_quarantined_alone_shown_and_released() {
     assert_eq!(poll(&mut client).await, "healthy");
     assert!(metrics(&node).contains("steadfast_quarantined_executions 1\n"));
     assert!(node.shard().telemetry().panics.get() > 0);
-    let (_, listed) = command(&node, &["list"]).await;
+    let (_, listed) = command(&node, &["quarantine", "list"]).await;
     assert!(
         listed.starts_with("workflow \"broken\" of namespace \"default\""),
         "{listed}"
     );
     assert!(listed.ends_with("with overflow\"\n"), "{listed}");
-    assert_eq!(command(&node, &["release"]).await.0, Some(2));
-    assert_eq!(command(&node, &["release", "healthy"]).await.0, Some(1));
+    assert_eq!(command(&node, &["quarantine", "release"]).await.0, Some(2));
+    assert_eq!(
+        command(&node, &["quarantine", "release", "healthy"])
+            .await
+            .0,
+        Some(1)
+    );
+    assert_eq!(command(&node, &["health", "--strict"]).await.0, Some(1));
 
     set_counter(&node, 1);
     assert_eq!(
-        command(&node, &["release", "broken"]).await,
+        command(&node, &["quarantine", "release", "broken"]).await,
         (Some(0), format!("released {listed}"))
     );
     assert_eq!(poll(&mut client).await, "broken");
     assert!(metrics(&node).contains("steadfast_quarantined_executions 0\n"));
     assert_eq!(
-        command(&node, &["list", "--output", "json"]).await.1,
+        command(&node, &["quarantine", "list", "--output", "json"])
+            .await
+            .1,
         "{\"executions\":[]}\n"
     );
     node.stop().await;

@@ -4,7 +4,7 @@
 use super::Execution;
 use crate::proto::{Proto, keyword_list_payload};
 use crate::reply::Fault;
-use crate::tables::{Activity, Record, keys, wrong_record};
+use crate::tables::{Activity, Record, Records, keys, wrong_record};
 use std::collections::BTreeMap;
 
 const BUILD_IDS: &str = "BuildIds";
@@ -73,9 +73,9 @@ impl Execution<'_, '_> {
     /// Updates the search attribute that lists the types of paused activities.
     pub(crate) fn note_paused_activities(&mut self) -> Result<(), Fault> {
         let prefix = keys::activity_prefix(&self.run.run);
-        let limit = usize::try_from(self.run.pending_activities).unwrap_or(usize::MAX);
         let mut types = BTreeMap::new();
-        for (_, record) in self.set.scan_prefix(&prefix, limit, false)? {
+        for found in Records::under(&*self.set, &prefix) {
+            let (_, record) = found?;
             let Record::Activity(activity) = &*record else {
                 return Err(wrong_record(&record));
             };

@@ -9,7 +9,7 @@ use crate::id::RunRef;
 use crate::mutation::ExecutionTarget;
 use crate::quarantine;
 use crate::reply::{Fault, Reply, Stop};
-use crate::tables::{DueKind, Run, WriteSet, keys, run_prefix};
+use crate::tables::{DueKind, Records, Run, WriteSet, keys, run_prefix};
 use crate::visibility;
 
 /// Limits the records that one slice deletes, so that a mutation stays small.
@@ -111,21 +111,31 @@ pub(super) fn delete_slice(set: &mut WriteSet<'_>, run: &RunRef) -> Result<bool,
     let uses = keys::branch_use_prefix(run);
     let is_used = !set.scan_prefix(&uses, 1, false)?.is_empty();
     let most = set.slice(SLICE_RECORDS);
-    let records = if is_used {
+    let (start, end) = (run_prefix(run), keys::prefix_end(&run_prefix(run)));
+    let ranges = if is_used {
         // Another run shares this history. It is deleted with the last run that uses it.
-        let (start, after) = (
-            run_prefix(run),
-            keys::prefix_end(&keys::history_prefix(run)),
-        );
-        let mut records = set.scan(&start, &uses, most + 1, false)?;
-        let end = keys::prefix_end(&start);
-        records.extend(set.scan(&after, &end, most + 1, false)?);
-        records
+        vec![
+            (start, uses),
+            (keys::prefix_end(&keys::history_prefix(run)), end),
+        ]
     } else {
-        set.scan_prefix(&run_prefix(run), most + 1, false)?
+        vec![(start, end)]
     };
-    let more = records.len() > most;
-    for (key, _) in records.into_iter().take(most) {
+    let (mut slice, mut more) = (Vec::new(), false);
+    for found in ranges
+        .into_iter()
+        .flat_map(|(from, to)| Records::between(&*set, from, to))
+    {
+        let (key, _) = found?;
+        // Records that were read together are paid for, so they are deleted together.
+        let pauses = !slice.is_empty() && slice.len() % Records::AT_ONCE == 0 && set.must_pause();
+        more = slice.len() == most || pauses;
+        if more {
+            break;
+        }
+        slice.push(key);
+    }
+    for key in slice {
         set.delete(key);
     }
     Ok(more)

@@ -12,7 +12,7 @@ use crate::read::activity::{resolve_activity, status_name};
 use crate::read::namespace;
 use crate::reply::{Fault, Refusal, Reply, Stop};
 use crate::tables::{
-    Activity, ActivityState, PauseFields, Record, Tables, WriteSet, keys, wrong_record,
+    Activity, ActivityState, PauseFields, Record, Records, Tables, WriteSet, keys, wrong_record,
 };
 use crate::time::{Span, Timestamp};
 
@@ -47,7 +47,10 @@ impl Handler for OperateActivities<'_> {
                 let selected = select(&execution, activities)?;
                 execution.leave_no_trace();
                 let (mut reply, mask) = (Reply::Done, mask_of(self.operation));
-                for activity in selected.into_iter().map(Box::new) {
+                for scheduled_event_id in selected {
+                    let Some(activity) = activity::load(&execution, scheduled_event_id)? else {
+                        continue;
+                    };
                     let run_timeout = execution.run.times.run_timeout;
                     reply = operate(
                         &mut execution,
@@ -157,21 +160,18 @@ fn change_start_delay(
     Some(run.execution_at)
 }
 
-/// Returns the pending activities that an operator has selected.
+/// Returns the scheduled event ids of the pending activities that an operator has selected.
 fn select(
     execution: &Execution<'_, '_>,
     activities: &SelectedActivities,
-) -> Result<Vec<Activity>, Stop> {
+) -> Result<Vec<i64>, Stop> {
     let mut selected = Vec::new();
     if let SelectedActivities::Id(id) = activities {
-        if let Some(scheduled_event_id) = activity::scheduled_event_id(execution, id)? {
-            let activity = activity::load(execution, scheduled_event_id)?;
-            selected.extend(activity.map(|activity| *activity));
-        }
+        selected.extend(activity::scheduled_event_id(execution, id)?);
     } else {
         let prefix = keys::activity_prefix(&execution.run.run);
-        let limit = usize::try_from(execution.run.pending_activities).unwrap_or(usize::MAX);
-        for (_, record) in execution.set.scan_prefix(&prefix, limit, false)? {
+        for found in Records::under(&*execution.set, &prefix) {
+            let (_, record) = found?;
             let Record::Activity(activity) = &*record else {
                 return Err(wrong_record(&record).into());
             };
@@ -183,7 +183,7 @@ fn select(
                 SelectedActivities::All | SelectedActivities::Id(_) => true,
             };
             if is_selected {
-                selected.push((**activity).clone());
+                selected.push(activity.scheduled_event_id);
             }
         }
     }

@@ -13,8 +13,10 @@ use crate::id::{NamespaceNumber, QueueKey, RunRef, TaskKind, WorkerVersion};
 use crate::mutation::TaskToken;
 use crate::read;
 use crate::reply::{Fault, Refusal, Reply, Stop};
+use crate::rules::Rule;
 use crate::tables::{
-    LastCompletion, Namespace, StickyQueue, Tables, WorkflowTask, WorkflowTaskKind, WriteSet,
+    LastCompletion, Namespace, RECORDS_FULL, StickyQueue, Tables, WorkflowTask, WorkflowTaskKind,
+    WriteSet,
 };
 use crate::time::{Span, Timestamp};
 use steadfast_proto::temporal::command::v1::ScheduleActivityTaskCommandAttributes;
@@ -246,8 +248,7 @@ fn complete(
     let mut completion = Completion::new(&execution, namespace, request, completed_event_id);
     for command in &request.commands {
         if execution.set.is_full() {
-            let text = "the workflow task completion has too many commands".to_owned();
-            return Err(Refusal::InvalidArgument(text).into());
+            return Err(too_many_commands(execution.set));
         }
         apply_command(&mut execution, &mut completion, command.clone())?;
     }
@@ -280,6 +281,18 @@ fn complete(
         eager_activities,
         reset_history_event_id,
     })
+}
+
+/// Fails the task, so that the history shows why the workflow does not continue.
+fn too_many_commands(set: &WriteSet<'_>) -> CommandError {
+    let text = format!(
+        "the workflow task completion has too many commands: they exceed the limit of \
+         {RECORDS_FULL} records; spread them over several workflow tasks"
+    );
+    match set.follows(Rule::WorkBudget) {
+        true => CommandError::bad(WorkflowTaskFailedCause::GrpcMessageTooLarge, text),
+        false => Refusal::InvalidArgument(text).into(),
+    }
 }
 
 /// Dispatches activities after all commands, so that an activity which a later command cancels

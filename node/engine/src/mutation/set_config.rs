@@ -11,6 +11,14 @@ use std::collections::BTreeMap;
 /// Limits the keys that can be set, because each change reads all of them.
 const KEYS_MAX: usize = 1_000;
 
+/// With the value 0, these limits would refuse or terminate every workflow.
+const NEVER_ZERO: [&str; 4] = [
+    "limit.blobSize.error",
+    "limit.historyCount.error",
+    "limit.historySize.error",
+    "limit.maxIDLength",
+];
+
 pub(super) struct SetConfig<'a> {
     pub(super) key: &'a str,
     pub(super) value: &'a Option<String>,
@@ -26,6 +34,17 @@ impl Handler for SetConfig<'_> {
         {
             let text = format!(
                 "{BUDGET_KEY}: expected a whole number from 1 to {MUTATION_STEPS}, got {json}"
+            );
+            return Err(Refusal::InvalidArgument(text).into());
+        }
+        if self.value.as_deref().map(str::trim) == Some("0")
+            && NEVER_ZERO
+                .iter()
+                .any(|key| key.eq_ignore_ascii_case(self.key))
+        {
+            let text = format!(
+                "{}: 0 would stop every workflow; for no limit, set a large number",
+                self.key
             );
             return Err(Refusal::InvalidArgument(text).into());
         }

@@ -8,9 +8,11 @@ use crate::tables::keys::{
     activity_prefix, child_prefix, prefix_end, request_of_key, request_prefix,
 };
 use crate::tables::{
-    Activity, ActivityState, Child, Namespace, PauseFields, Record, Run, Tables, WorkflowTaskPhase,
+    Activity, ActivityState, Child, Namespace, PauseFields, Record, Records, Run, Tables,
+    WorkflowTaskPhase,
 };
 use crate::time::{Span, Timestamp};
+use prost::Message;
 use std::collections::BTreeMap;
 use steadfast_proto::temporal::activity::v1::ActivityOptions;
 use steadfast_proto::temporal::common::v1 as common;
@@ -34,6 +36,10 @@ pub const YEAR_ONE: prost_types::Timestamp = prost_types::Timestamp {
 };
 /// A description shows all records of a kind. The configured limits of a run bound their number.
 const ALL: usize = usize::MAX;
+/// Limits the bytes of the pending activities that a description shows with their details. Temporal
+/// terminates a workflow whose state is larger.
+const DETAILS_BYTES_MAX: usize = 8 * 1024 * 1024;
+const DETAILS_LEFT_OUT: &str = "(details left out: the description exceeds the limit of 8 MiB)";
 
 /// Returns the answer to DescribeWorkflowExecution.
 #[expect(deprecated, reason = "clients read the version stamp")]
@@ -42,18 +48,7 @@ pub fn workflow_execution(
     run: &Run,
     parent_namespace_id: String,
 ) -> Result<wire::DescribeWorkflowExecutionResponse, Fault> {
-    let prefix = activity_prefix(&run.run);
-    let pending_activities = if run.pending_activities == 0 {
-        Vec::new()
-    } else {
-        tables
-            .scan(&prefix, &prefix_end(&prefix), ALL, false)?
-            .into_iter()
-            .map(|(_, record)| {
-                StoredActivity::new(record).map(|activity| pending_activity(&activity))
-            })
-            .collect::<Result<_, _>>()?
-    };
+    let pending_activities = pending_activities(tables, run)?;
     let pending_children = pending_children(tables, run)?;
     let mut info = execution_info(run);
     info.auto_reset_points = Some(crate::execution::reset_points(run));
@@ -78,6 +73,34 @@ pub fn workflow_execution(
         workflow_extended_info: Some(extended_info(run, request_id_infos(tables, run)?)),
         ..Default::default()
     })
+}
+
+fn pending_activities(
+    tables: &dyn Tables,
+    run: &Run,
+) -> Result<Vec<workflow::PendingActivityInfo>, Fault> {
+    let (mut infos, mut bytes) = (Vec::new(), 0);
+    if run.pending_activities == 0 {
+        return Ok(infos);
+    }
+    for found in Records::under(tables, &activity_prefix(&run.run)) {
+        let activity = StoredActivity::new(found?.1)?;
+        let mut info = pending_activity(&activity);
+        bytes += info.encoded_len();
+        if bytes > DETAILS_BYTES_MAX {
+            info = workflow::PendingActivityInfo {
+                heartbeat_details: None,
+                last_failure: None,
+                last_worker_identity: DETAILS_LEFT_OUT.to_owned(),
+                priority: None,
+                activity_options: None,
+                pause_info: None,
+                ..info
+            };
+        }
+        infos.push(info);
+    }
+    Ok(infos)
 }
 
 fn pending_children(

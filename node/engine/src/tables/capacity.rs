@@ -24,7 +24,7 @@ const BUFFER_RECORDS_MAX: usize = 2 * (crate::limits::BUFFERED_EVENTS_MAX as usi
 /// Limits the records that one mutation can write.
 const RECORDS_MAX: usize = COMMAND_RECORDS_MAX + BUFFER_RECORDS_MAX;
 /// No more commands are applied once a mutation has written this many records.
-pub(super) const RECORDS_FULL: usize = COMMAND_RECORDS_MAX - 2_000;
+pub(crate) const RECORDS_FULL: usize = COMMAND_RECORDS_MAX - 2_000;
 
 /// The limit that a mutation has exceeded.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]

@@ -1,16 +1,19 @@
 //! At a limit, work continues later. Each test brings at least one item more than its limit.
 
 use crate::children::{deliver, start_child};
-use crate::requests::{activity, reset, setting, target, update};
+use crate::requests::{activity, payloads, reset, setting, target, update};
 use crate::story::{complete_workflow, poll, timer, workflow_queue};
 use crate::world::World;
 use steadfast_engine::budget::{BUDGET_KEY, MUTATION_STEPS};
 use steadfast_engine::check::check_state;
 use steadfast_engine::event::Attributes;
 use steadfast_engine::id::NamespaceNumber;
+use steadfast_engine::mutation::ActivityTarget;
+use steadfast_engine::proto::Proto;
 use steadfast_engine::time::Span;
 use steadfast_engine::{Effect, Mutation, Record, Reply, read};
 use steadfast_proto::temporal::enums::v1::EventType;
+use steadfast_proto::temporal::workflowservice::v1::RecordActivityTaskHeartbeatRequest;
 
 fn sleep_beside_500_timers(world: &mut World, workflow_id: &str) {
     world.start_id(workflow_id);
@@ -227,4 +230,60 @@ fn deletions_leave_nothing_with_any_budget() {
             .collect();
         assert!(left.is_empty(), "{left:?}");
     }
+}
+
+#[test]
+fn a_limit_that_would_stop_every_workflow_is_refused() {
+    let world = World::of_engine_version(2);
+    setting("limit.historycount.error", 0)
+        .admit(&world.memory)
+        .unwrap_err();
+}
+
+#[test]
+fn a_task_with_9001_timers_fails_and_names_the_limit() {
+    let mut world = World::without_checks();
+    world.start();
+    let timers = |count| {
+        (0..count)
+            .map(|id: u32| timer(&id.to_string(), 5))
+            .collect()
+    };
+    let task = world.task("q");
+    world.complete(&task.token, timers(9_001)).unwrap_err();
+    assert!(world.histories().contains("the limit of 18000 records"));
+    world.decide("q", timers(9_000));
+}
+
+#[test]
+fn a_run_with_large_heartbeats_has_a_small_description_and_is_deleted_in_slices() {
+    let mut world = World::without_checks();
+    world.start();
+    world.decide("q", (0..70).map(activity).collect());
+    let request = Proto(RecordActivityTaskHeartbeatRequest {
+        details: payloads(2_000_000),
+        ..Default::default()
+    });
+    while let Some(token) = world.claim_activity() {
+        let (target, request) = (ActivityTarget::Token(token), request.clone());
+        world
+            .call(Mutation::RecordActivityTaskHeartbeat { target, request })
+            .unwrap();
+    }
+    let run = world.newest("main");
+    let described = read::describe::workflow_execution(&world.memory, &run, String::new());
+    let shown = described.unwrap().pending_activities;
+    assert_eq!(shown.len(), 70);
+    for (number, activity) in shown.iter().enumerate() {
+        assert_eq!(activity.heartbeat_details.is_some(), number < 4);
+        assert_eq!(
+            activity.last_worker_identity.contains("limit of 8 MiB"),
+            number >= 4
+        );
+    }
+    let deleted = world.call(Mutation::DeleteWorkflowExecution(target("main")));
+    assert_eq!(deleted, Ok(Reply::Deleting { more: true }));
+    world.pass(0);
+    let prefix = steadfast_engine::tables::run_prefix(&run.run);
+    assert!(!world.memory.0.keys().any(|key| key.starts_with(&prefix)));
 }

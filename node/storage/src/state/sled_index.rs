@@ -9,6 +9,7 @@ use super::fault::IndexError;
 use super::index::{Index, IndexChange, IndexFactory};
 use crate::disk::{Disk, RealDisk};
 use bytes::Bytes;
+use parking_lot::RwLock;
 use std::fs::{self, File, OpenOptions, TryLockError};
 use std::io::{self, Read, Seek, Write};
 use std::ops::Bound;
@@ -33,6 +34,15 @@ const LOCK_WAIT: Duration = Duration::from_secs(10);
 /// hold sled's lock until then.
 const THREADS_WAIT: Duration = Duration::from_secs(2);
 const LOCK_RETRY: Duration = Duration::from_millis(5);
+/// The writer waits for sled's disk writes after this many bytes.
+///
+/// sled queues its writes for seven threads, without a limit. It can wait for a queued truncation
+/// while it holds a lock that each write needs. With seven writes in front of the truncation, that
+/// is a deadlock. A write has up to 512 KiB, but each of sled's own batches adds two more writes. So
+/// this index does not use them.
+const UNFLUSHED_BYTES_MAX: usize = 384 * 1024;
+/// Counts for each change, because sled also rewrites the records near it.
+const CHANGE_BYTES: usize = 512;
 
 /// Opens sled databases on the real file system.
 #[derive(Debug, Clone)]
@@ -96,7 +106,11 @@ impl IndexFactory for SledIndexFactory {
             marker,
             broken: AtomicBool::new(false),
         };
-        Ok(Arc::new(SledIndex { database, closed }))
+        Ok(Arc::new(SledIndex {
+            database,
+            unflushed_bytes: RwLock::new(0),
+            closed,
+        }))
     }
 
     fn discard(&self, dir: &Path) -> Result<(), IndexError> {
@@ -167,6 +181,8 @@ fn store<E: std::fmt::Display>(what: &'static str) -> impl FnOnce(E) -> IndexErr
 struct SledIndex {
     /// Must be the first field, so that the database is dropped before its files are synced.
     database: sled::Db,
+    /// Readers take this lock, too, so that they see no half batch.
+    unflushed_bytes: RwLock<usize>,
     closed: CloseGuard,
 }
 
@@ -233,6 +249,7 @@ fn sync_all(dir: &Path) -> io::Result<()> {
 
 impl Index for SledIndex {
     fn get(&self, key: &[u8]) -> Result<Option<Bytes>, IndexError> {
+        let _between_batches = self.unflushed_bytes.read();
         let value = self
             .database
             .get(key)
@@ -247,6 +264,7 @@ impl Index for SledIndex {
         limit: usize,
         reverse: bool,
     ) -> Result<Vec<(Bytes, Bytes)>, IndexError> {
+        let _between_batches = self.unflushed_bytes.read();
         let range = self.database.range::<&[u8], _>((from, to));
         let mut found = Vec::with_capacity(limit.min(64));
         let mut copy = |record: sled::Result<(sled::IVec, sled::IVec)>| {
@@ -263,16 +281,21 @@ impl Index for SledIndex {
     }
 
     fn apply_batch(&self, changes: Vec<IndexChange>) -> Result<(), IndexError> {
-        let mut batch = sled::Batch::default();
+        let mut unflushed_bytes = self.unflushed_bytes.write();
         for (key, value) in changes {
-            match value {
-                Some(value) => batch.insert(key, value),
-                None => batch.remove(key),
-            }
+            *unflushed_bytes += CHANGE_BYTES + key.len() + value.as_ref().map_or(0, Vec::len);
+            let written = match value {
+                Some(value) => self.database.insert(key, value),
+                None => self.database.remove(key),
+            };
+            written.map_err(|error| self.closed.failed("write", error))?;
         }
-        self.database
-            .apply_batch(batch)
-            .map_err(|error| self.closed.failed("write", error))
+        if *unflushed_bytes < UNFLUSHED_BYTES_MAX {
+            return Ok(());
+        }
+        *unflushed_bytes = 0;
+        drop(unflushed_bytes);
+        self.flush()
     }
 
     fn flush(&self) -> Result<(), IndexError> {

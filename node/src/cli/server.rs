@@ -1,5 +1,7 @@
 //! `steadfast server`: runs one node.
 
+mod stall;
+
 use crate::cli::{Failure, wait_for_stop_signal};
 use crate::config::{self, ConfigError};
 use crate::node::{Environment, Node, NodeOptions};
@@ -292,6 +294,7 @@ async fn serve(args: ServerArgs, identity: Identity) -> Result<(), Failure> {
         ended = &mut asked => return ended.map_err(Failure::failed),
     };
     tracing::info!(node = id, version = env!("CARGO_PKG_VERSION"), "serves");
+    let probe = stall::watch(node.shard()).map_err(Failure::failed)?;
     let ended = tokio::select! {
         ended = &mut asked => ended.map_err(Failure::failed),
         reason = node.failed() => {
@@ -299,6 +302,7 @@ async fn serve(args: ServerArgs, identity: Identity) -> Result<(), Failure> {
             Err(Failure::failed(format!("the node cannot go on: {reason}")))
         }
     };
+    drop(probe);
     // An orderly stop in both cases: another node takes over at once, and running calls can finish.
     if timeout(STOP_WITHIN, node.stop()).await.is_err() {
         tracing::warn!("did not stop in time; ending all the same");

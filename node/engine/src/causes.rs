@@ -4,8 +4,9 @@
 //! so a chain that fits into a request can be too deep to be read back. The descriptors say where
 //! a message can contain a failure, so new fields need no code here.
 
+use crate::fields::{ANY_VALUE, next_field, put_field, read_any};
 use crate::proto::Proto;
-use crate::schema::{self, next_field, put_field};
+use crate::schema;
 use bytes::Bytes;
 use prost::{DecodeError, Message, Name};
 use prost_types::FileDescriptorSet;
@@ -24,8 +25,6 @@ const LEVELS_MAX: u32 = 128;
 
 const FAILURE: &str = "temporal.api.failure.v1.Failure";
 const ANY: &str = "google.protobuf.Any";
-const ANY_TYPE_URL: u32 = 1;
-const ANY_VALUE: u32 = 2;
 
 /// A type of message that can contain a failure.
 struct Holder {
@@ -72,13 +71,9 @@ impl Holder {
     }
 
     /// Returns the type of the message in an encoded `Any`.
-    fn packed(mut any: &[u8]) -> Option<&'static Self> {
-        let fields = std::iter::from_fn(|| next_field(&mut any));
-        let url = fields
-            .filter(|field| field.tag == ANY_TYPE_URL)
-            .last()?
-            .content?;
-        Self::named(str::from_utf8(url).ok()?.rsplit('/').next()?)
+    fn packed(any: &[u8]) -> Option<&'static Self> {
+        let (name, _) = read_any(any)?;
+        Self::named(name)
     }
 
     /// Returns an encoded message with shorter chains; `None` if no chain is too long. `failures`

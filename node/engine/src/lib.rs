@@ -20,6 +20,7 @@ pub mod event;
 pub mod execution;
 mod execution_counts;
 mod extension;
+pub mod fields;
 pub mod id;
 pub mod isolate;
 pub mod limits;

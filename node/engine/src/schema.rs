@@ -4,12 +4,12 @@
 //! fields of a log entry. New programs would store them, and the replicas would differ. So new
 //! programs drop these fields as well, until the engine version is raised.
 
+use crate::fields::{next_field, put_field};
 use crate::mutation::{ActivityOperation, Mutation};
 use crate::proto::Proto;
 use crate::tables::WriteSet;
 use bytes::Bytes;
-use prost::encoding::{DecodeContext, WireType};
-use prost::{DecodeError, Message, Name, encoding};
+use prost::{DecodeError, Message, Name};
 use prost_types::{DescriptorProto, FieldDescriptorProto, FileDescriptorSet};
 use std::collections::BTreeMap;
 use std::sync::LazyLock;
@@ -163,42 +163,6 @@ impl WriteSet<'_> {
             None => M::decode(bytes),
         }
     }
-}
-
-/// A field of an encoded message.
-pub(crate) struct Field<'a> {
-    pub(crate) tag: u32,
-    /// The whole field.
-    pub(crate) bytes: &'a [u8],
-    /// The content, if its length is encoded in front of it.
-    pub(crate) content: Option<&'a [u8]>,
-}
-
-/// Takes the next field; `None` at the end or at malformed bytes.
-pub(crate) fn next_field<'a>(rest: &mut &'a [u8]) -> Option<Field<'a>> {
-    let mut after = *rest;
-    let (tag, wire_type) = encoding::decode_key(&mut after).ok()?;
-    let mut content = after;
-    encoding::skip_field(wire_type, tag, &mut after, DecodeContext::default()).ok()?;
-    let (bytes, after) = rest.split_at(rest.len() - after.len());
-    content = &content[..content.len() - after.len()];
-    let is_delimited = wire_type == WireType::LengthDelimited;
-    if is_delimited {
-        encoding::decode_varint(&mut content).ok()?;
-    }
-    *rest = after;
-    Some(Field {
-        tag,
-        bytes,
-        content: is_delimited.then_some(content),
-    })
-}
-
-/// Appends a field that holds an encoded message.
-pub(crate) fn put_field(tag: u32, content: &[u8], into: &mut Vec<u8>) {
-    encoding::encode_key(tag, WireType::LengthDelimited, into);
-    encoding::encode_varint(content.len() as u64, into);
-    into.extend(content);
 }
 
 /// Message types by name, with their fields by tag. A field that holds a message has its type.

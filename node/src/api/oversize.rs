@@ -5,11 +5,11 @@
 
 use super::route::types;
 use prost::Message;
-use prost::encoding::{DecodeContext, WireType, decode_key, decode_varint, skip_field};
 use prost_types::field_descriptor_proto::{Label, Type};
 use prost_types::{FieldDescriptorProto, FileDescriptorSet};
 use std::collections::BTreeMap;
 use std::sync::LazyLock;
+use steadfast_engine::fields::{next_field, read_any};
 
 /// Limits the nested messages and the elements of all lists of a request. 4 MiB of commands from
 /// an SDK have fewer.
@@ -169,8 +169,9 @@ impl Walk<'_> {
         let is_small = rest.len() <= SMALL_BYTES;
         let mut lengths = BTreeMap::<u32, usize>::new();
         while depth < DEPTH_MAX
-            && let Some((number, bytes)) = next_field(&mut rest)
+            && let Some(encoded) = next_field(&mut rest)
         {
+            let (number, bytes) = (encoded.tag, encoded.content);
             let Some(field) = SHAPES.fields[shape].get(&number) else {
                 continue;
             };
@@ -224,31 +225,9 @@ impl Walk<'_> {
 }
 
 /// Returns the shape and the bytes of the message in an `Any`, without a copy.
-fn unpack(mut any: &[u8]) -> Option<(usize, &[u8])> {
-    let (mut type_url, mut value) = (None, None);
-    while let Some((number, bytes)) = next_field(&mut any) {
-        match number {
-            1 => type_url = bytes,
-            2 => value = bytes,
-            _ => {}
-        }
-    }
-    let name = std::str::from_utf8(type_url?).ok()?.rsplit('/').next()?;
+fn unpack(any: &[u8]) -> Option<(usize, &[u8])> {
+    let (name, value) = read_any(any)?;
     Some((*SHAPES.by_name.get(&format!(".{name}"))?, value?))
-}
-
-/// Takes the next field: its number, and its bytes if their length precedes them.
-fn next_field<'a>(rest: &mut &'a [u8]) -> Option<(u32, Option<&'a [u8]>)> {
-    if rest.is_empty() {
-        return None;
-    }
-    let (number, kind) = decode_key(rest).ok()?;
-    if kind != WireType::LengthDelimited {
-        skip_field(kind, number, rest, DecodeContext::default()).ok()?;
-        return Some((number, None));
-    }
-    let length = usize::try_from(decode_varint(rest).ok()?).ok()?;
-    Some((number, Some(rest.split_off(..length)?)))
 }
 
 #[cfg(test)]

@@ -5,10 +5,10 @@
 
 use super::token::{self, AnyTask};
 use prost::Message;
-use prost::encoding::{DecodeContext, WireType, decode_key, decode_varint, skip_field};
 use prost_types::{DescriptorProto, FileDescriptorSet};
 use std::collections::BTreeMap;
 use std::sync::LazyLock;
+use steadfast_engine::fields::next_field;
 
 /// The fields that may hold the id. The first one that is set counts, because an activity of a
 /// workflow belongs to the workflow.
@@ -114,14 +114,10 @@ fn find<'bytes>(mut message: &'bytes [u8], path: &[u32]) -> Option<&'bytes [u8]>
     let (wanted, inner) = path.split_first()?;
     let mut found = None;
     while !message.is_empty() {
-        let (number, kind) = decode_key(&mut message).ok()?;
-        if number != *wanted || kind != WireType::LengthDelimited {
-            skip_field(kind, number, &mut message, DecodeContext::default()).ok()?;
+        let field = next_field(&mut message)?;
+        let Some(value) = field.content.filter(|_| field.tag == *wanted) else {
             continue;
-        }
-        let length = usize::try_from(decode_varint(&mut message).ok()?).ok()?;
-        let (value, rest) = message.split_at_checked(length)?;
-        message = rest;
+        };
         found = if inner.is_empty() {
             Some(value)
         } else {

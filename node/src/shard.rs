@@ -202,7 +202,7 @@ impl Shard {
         mutation: Mutation,
     ) -> Result<Result<Reply, Refusal>, Unavailable> {
         self.core.wait_for_office().await?;
-        if class == Class::Fills && self.core.disk_low.load(Ordering::Relaxed) {
+        if class == Class::Fills && self.core.is_disk_low() {
             return Err(Unavailable::DiskLow);
         }
         if let Err(refusal) = mutation.admit(&self.view()) {

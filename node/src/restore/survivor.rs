@@ -18,7 +18,7 @@ use steadfast_engine::read::namespace;
 use steadfast_raft::{StateMachine, entries_after, member_ids};
 use steadfast_storage::directory::{Directory, IDENTITY, LOCK};
 use steadfast_storage::log::Log;
-use steadfast_storage::state::{BackupWriter, PinnedManifest};
+use steadfast_storage::state::BackupWriter;
 
 /// The folder below `out` that holds the copy and the backup while the restore runs.
 const SCRATCH: &str = "restore.tmp";
@@ -179,8 +179,9 @@ fn back_up(
         return Err("its cluster has never begun".into());
     }
     let files = state.store.manifest();
-    let writer = BackupWriter::begin(disk.clone(), backup, files.manifest().clone())?;
-    write_backup(&files, writer)?;
+    let mut writer = BackupWriter::begin(disk.clone(), backup, files.manifest().clone())?;
+    writer.fill(|name, offset| files.bytes(name, offset))?;
+    writer.finish()?;
     let mut others = member_ids(&machine.applied().1)?;
     others.remove(&node_id);
     Ok(others)
@@ -210,19 +211,4 @@ fn replay(
             }
         }
     }
-}
-
-fn write_backup(files: &PinnedManifest, mut writer: BackupWriter) -> Result<(), RestoreError> {
-    for file in files.manifest().files() {
-        let mut offset = 0;
-        loop {
-            let bytes = files.bytes(&file.name, offset)?;
-            if bytes.is_empty() {
-                break;
-            }
-            writer.write(&file.name, offset, &bytes)?;
-            offset += bytes.len() as u64;
-        }
-    }
-    Ok(writer.finish()?)
 }

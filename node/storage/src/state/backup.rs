@@ -67,6 +67,17 @@ impl BackupWriter {
         self.staging.write(name, offset, bytes)
     }
 
+    /// Writes all files, as [`Staging::fill`] does.
+    ///
+    /// # Errors
+    /// Those of [`Staging::fill`].
+    pub fn fill(
+        &mut self,
+        read: impl FnMut(&str, u64) -> Result<Bytes, StateError>,
+    ) -> Result<(), StateError> {
+        self.staging.fill(read)
+    }
+
     /// Syncs and checks all files, then writes the manifest. The backup is then complete and
     /// durable.
     ///

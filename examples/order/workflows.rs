@@ -16,7 +16,7 @@ pub async fn process_order(order: Order) -> Result<String> {
         .retry(five_times())
         .await?;
 
-    // This line runs only after the payment has cleared.
+    // The charge is in the history now, so no replay repeats it.
     update_database(&order, "PAID").await?;
     wf::sleep(order.packing).await?;
 

@@ -89,6 +89,10 @@ pub(crate) async fn bootstrap(
                 .map(|target| node.exchanger().exchange_with(target)),
         )
         .await;
+        // A wrong answer ends only a node that is no member yet.
+        if is_in_cluster(node, founder).await? {
+            return Ok(Bootstrapped::Joined);
+        }
         let mut new = BTreeMap::from([(me, node.peer().clone())]);
         for (target, answer) in others.iter().zip(answers) {
             if let Some(exchange) = check_peer_answer(node, members, target.node_id, answer)?
@@ -96,9 +100,6 @@ pub(crate) async fn bootstrap(
             {
                 new.insert(target.node_id, peer_of(&exchange));
             }
-        }
-        if is_in_cluster(node, founder).await? {
-            return Ok(Bootstrapped::Joined);
         }
         let lowest = members.keys().next() == Some(&me);
         if lowest && new.len() == members.len() {
@@ -127,6 +128,10 @@ pub(crate) async fn join(node: &RaftNode, address: &str) -> Result<Bootstrapped,
     let mut last_reason = String::new();
     loop {
         let answer = node.exchanger().join(&at).await;
+        // As in `bootstrap`, a refusal ends only a node that is no member yet.
+        if is_in_cluster(node, false).await? {
+            return Ok(Bootstrapped::Joined);
+        }
         let retry_reason = match join_answer(node, answer)? {
             JoinOutcome::Added => {
                 node.exchanger().confirm_membership();

@@ -101,6 +101,7 @@ pub(crate) async fn describe_activity_execution(
     )
     .await?;
     if let Some(seen) = seen {
+        drop(view);
         view = wait(api, &run.run, deadline, |view, run| {
             Ok(change_token(view, run)? != seen)
         })

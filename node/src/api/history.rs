@@ -121,7 +121,9 @@ struct Reading<'api> {
 
 impl Reading<'_> {
     /// Waits until the run has an event after `past`, or closes, or the time is over.
-    async fn wait(&mut self, past: i64) -> Result<View, Status> {
+    async fn wait(&mut self, old: View, past: i64) -> Result<View, Status> {
+        // While a view exists, each write copies the part of the overlay that it changes.
+        drop(old);
         let view = self
             .api
             .shard
@@ -148,7 +150,7 @@ impl Reading<'_> {
         // No run reaches this event id, so only the close ends the wait.
         const NO_EVENT: i64 = i64::MAX - 1;
         if self.run.close.is_none() {
-            view = self.wait(NO_EVENT).await?;
+            view = self.wait(view, NO_EVENT).await?;
         }
         let Some(close) = &self.run.close else {
             let next_page_token = if self.waits {
@@ -173,7 +175,7 @@ impl Reading<'_> {
         let from = token.as_ref().map_or(1, |token| token.next);
         let consumed = token.as_ref().is_some_and(|token| token.next > token.until);
         if consumed && self.waits && self.last() < from && self.run.close.is_none() {
-            view = self.wait(from - 1).await?;
+            view = self.wait(view, from - 1).await?;
         }
         let until = match &token {
             // The last event that the first page saw, so that the pages of one read fit together.

@@ -35,6 +35,7 @@ pub(crate) async fn query_workflow(
     let run = resolve(&view, namespace.number, &target.workflow_id, &target.run_id)
         .map_err(|fault| convert_fault(&fault))?
         .map_err(convert_refusal)?;
+    drop(view);
     let link = |reason: &str| {
         let workflow = link::Workflow {
             namespace: request.namespace.clone(),

@@ -80,6 +80,10 @@ impl Holder {
     /// counts the failures around the message.
     fn cut(&self, bytes: &[u8], level: u32, failures: u32) -> Option<Vec<u8>> {
         let failures = failures + u32::from(self.name == FAILURE);
+        // Each level takes at least two bytes, so most messages are too short to need a search.
+        if bytes.len() / 2 + (failures as usize) < FAILURES_MAX as usize {
+            return None;
+        }
         let packed = (self.name == ANY).then(|| Self::packed(bytes)).flatten();
         let (mut rest, mut changed, mut copied) = (bytes, Vec::new(), 0);
         while level < LEVELS_MAX

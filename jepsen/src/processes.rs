@@ -16,6 +16,7 @@ mod group;
 mod host;
 pub mod machine;
 mod nemesis;
+mod network;
 mod record;
 mod run;
 pub mod sealed;
@@ -53,7 +54,7 @@ fn tool(words: &[&str]) -> Result<String, TestMachineError> {
     if output.status.success() {
         return Ok(String::from_utf8_lossy(&output.stdout).trim().to_owned());
     }
-    let why = String::from_utf8_lossy(&output.stderr);
+    let why = String::from_utf8_lossy(&output.stderr).replace('\n', " ");
     Err(TestMachineError::Tool(format!(
         "{}: {}",
         words.join(" "),

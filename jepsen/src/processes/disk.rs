@@ -39,13 +39,14 @@ impl Disk {
         file.set_len(bytes).map_err(io("the image's size"))?;
         let folder = scratch.join(name);
         std::fs::create_dir_all(&folder).map_err(io(folder.display().to_string()))?;
-        let disk = Disk {
+        let mut disk = Disk {
             image: Some(image.clone()),
             folder,
             broken: false,
         };
-        tool(&["mkfs.ext4", "-q", "-F", "-m", "0", &image.to_string_lossy()])?;
-        disk.mount()?;
+        let made = tool(&["mkfs.ext4", "-q", "-F", "-m", "0", &image.to_string_lossy()]);
+        let mounted = made.and_then(|_| disk.mount());
+        mounted.inspect_err(|_| disk.remove())?;
         Ok(disk)
     }
 

@@ -3,6 +3,7 @@
 use super::cluster::Plan;
 use super::disk::Disk;
 use super::group::{Controller, Group};
+use super::network::Network;
 use super::{TestMachineError, io, tool};
 use std::fs::File;
 use std::net::Ipv4Addr;
@@ -23,7 +24,7 @@ pub(super) struct Host {
     pub(super) addresses: Addresses,
     /// The address in the switch, if there is one.
     pub(super) address: Ipv4Addr,
-    namespace: Option<String>,
+    namespace: Option<Network>,
     pub(super) disk: Disk,
     /// The id of the node whose data is on the disk.
     pub(super) node: Option<u64>,
@@ -83,7 +84,10 @@ impl Host {
             number,
             addresses,
             address: address(number),
-            namespace: machine.switch.as_ref().ok().map(|()| name.clone()),
+            namespace: match machine.switch {
+                Ok(()) => Some(Network::new(scratch, &name)?),
+                Err(_) => None,
+            },
             disk,
             node: None,
             process: None,
@@ -101,13 +105,11 @@ impl Host {
 
     /// Moves a device of the switch into the host's network namespace.
     pub(super) fn plug(&self, device: &str) -> Result<(), TestMachineError> {
-        let Some(name) = &self.namespace else {
+        let Some(network) = &self.namespace else {
             return Ok(());
         };
-        tool(&["ip", "netns", "add", name])?;
-        tool(&["ip", "link", "set", device, "netns", name])?;
-        tool(&["ip", "-n", name, "link", "set", "lo", "up"])?;
-        wire(&["ip", "-n", name], device, self.address)
+        network.take(device)?;
+        wire(&["nsenter", &network.option, "ip"], device, self.address)
     }
 
     /// Starts the node's process.
@@ -115,11 +117,9 @@ impl Host {
         let log = File::options().create(true).append(true).open(start.log);
         let log = log.map_err(io(start.log.display().to_string()))?;
         let mut command = match &self.namespace {
-            Some(name) => {
+            Some(network) => {
                 let mut command = Command::new("nsenter");
-                command
-                    .arg(format!("--net=/run/netns/{name}"))
-                    .arg(start.binary);
+                command.arg(&network.option).arg(start.binary);
                 command
             }
             None => Command::new(start.binary),
@@ -134,7 +134,7 @@ impl Host {
         )
         .args(["--test-engine-version", &self.engine_version.to_string()])
         .args(start.members);
-        if self.namespace.is_none() {
+        if super::sealed::inside().is_err() {
             // Without namespaces, the node must notice itself that this process has ended.
             command.args(["--dev-parent", &std::process::id().to_string()]);
         }
@@ -228,10 +228,7 @@ impl Host {
     /// Limits the disk's writes per second. `None` removes the limit.
     pub(super) fn limit_disk(&self, writes: Option<u32>) -> Result<(), TestMachineError> {
         match &self.block {
-            Some(group) => {
-                let device = self.disk.device()?;
-                group.limit(&format!("{device} {}", writes.unwrap_or(0)))
-            }
+            Some(group) => group.limit_writes(&self.disk.device()?, writes),
             None => Ok(()),
         }
     }
@@ -239,11 +236,8 @@ impl Host {
     /// Limits the memory to the current use and `more` bytes. `None` removes the limit.
     pub(super) fn limit_memory(&self, more: Option<u64>) -> Result<(), TestMachineError> {
         match (&self.memory, more) {
-            (Some(group), Some(more)) => {
-                let most = group.memory_used()? + more;
-                group.limit(&most.to_string())
-            }
-            (Some(group), None) => group.limit("-1"),
+            (Some(group), Some(more)) => group.limit(Some(group.memory_used()? + more)),
+            (Some(group), None) => group.limit(None),
             (None, _) => Ok(()),
         }
     }
@@ -251,10 +245,8 @@ impl Host {
     /// Limits the CPU time, in percent of one CPU. `None` removes the limit.
     pub(super) fn limit_cpu(&self, percent: Option<u32>) -> Result<(), TestMachineError> {
         // The quota is in microseconds of a period of 100 ms.
-        let quota = percent.map_or(-1, |percent| i64::from(percent) * 1_000);
-        self.cpu
-            .as_ref()
-            .map_or(Ok(()), |group| group.limit(&quota.to_string()))
+        let quota = percent.map(|percent| u64::from(percent) * 1_000);
+        self.cpu.as_ref().map_or(Ok(()), |group| group.limit(quota))
     }
 
     /// Limits the file descriptors to the open ones and `more`.

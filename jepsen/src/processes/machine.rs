@@ -1,6 +1,7 @@
 //! Finds out which features for faults the test machine has.
 
 use super::group::{self, Controller};
+use super::network::Network;
 use super::{TestMachineError, sealed, tool};
 use std::path::{Path, PathBuf};
 use steadfast_engine::ENGINE_VERSION;
@@ -42,13 +43,13 @@ impl Machine {
         if sealed.is_ok() {
             sealed::prepare()?;
         }
-        let within = |tried: Result<(), TestMachineError>| match &sealed {
-            Ok(()) => tried.map_err(|trouble| trouble.to_string()),
+        let within = |needs: &str, tried: Result<(), TestMachineError>| match &sealed {
+            Ok(()) => tried.map_err(|trouble| format!("needs {needs} ({trouble})")),
             Err(why) => Err(why.clone()),
         };
         Ok(Machine {
-            switch: within(switch()),
-            images: within(images(scratch)),
+            switch: within("access to /dev/net/tun", switch(scratch)),
+            images: within("root, e2fsprogs and Python", images(scratch)),
             block_group: group::probe(Controller::Block),
             memory_group: group::probe(Controller::Memory),
             cpu_group: group::probe(Controller::Cpu),
@@ -105,13 +106,12 @@ fn next_version(binary: &Path) -> Result<(), String> {
     }
 }
 
-fn switch() -> Result<(), TestMachineError> {
+fn switch(scratch: &Path) -> Result<(), TestMachineError> {
     sealed::inside().map_err(TestMachineError::Tool)?;
     let device = Interface::new("probe0").and_then(Tun::new_named);
     device.map_err(super::io("a TUN device"))?;
-    tool(&["ip", "netns", "add", "probe"])?;
-    tool(&["nsenter", "--net=/run/netns/probe", "true"])?;
-    tool(&["ip", "netns", "delete", "probe"]).map(drop)
+    let network = Network::new(scratch, "probe")?;
+    tool(&["nsenter", &network.option, "true"]).map(drop)
 }
 
 fn images(scratch: &Path) -> Result<(), TestMachineError> {

@@ -116,12 +116,7 @@ impl Record {
     }
 
     /// Runs the checkers and sets the result.
-    pub(super) fn judge(
-        &mut self,
-        result: Result<(), Failure>,
-        evidence: &Evidence,
-        require: &[Fault],
-    ) {
+    pub(super) fn judge(&mut self, result: Result<(), Failure>, evidence: &Evidence) {
         self.faults.clone_from(&evidence.faults);
         let timers = evidence.journal.timers.values();
         let fired = timers.filter(|timer| timer.fired.is_some()).count();
@@ -140,8 +135,9 @@ impl Record {
             Err(Failure::Violation(violation)) => self.violations.push(violation),
             Err(Failure::Trouble(trouble)) => self.trouble = Some(trouble.to_string()),
         }
-        for fault in require {
-            if !evidence.faults.contains_key(fault.name()) {
+        for fault in &self.options.require {
+            let excused = self.options.where_possible && self.skipped.contains_key(fault.name());
+            if !excused && !evidence.faults.contains_key(fault.name()) {
                 let why = self
                     .skipped
                     .get(fault.name())
@@ -196,9 +192,15 @@ impl Record {
                 .iter()
                 .map(|trouble| format!("UNKNOWN {trouble}")),
         );
+        let page = self.options.out.join("timeline.html");
+        lines.push(format!("timeline: {}", page.display()));
+        if self.valid != Valid::True {
+            lines.push(format!("again: {}", self.options.command));
+        }
         lines.push(match self.valid {
-            Valid::True => "all held".to_owned(),
-            Valid::False | Valid::Unknown => format!("again: {}", self.options.command),
+            Valid::True => format!("verdict: all held ({} checkers)", checkers::ALL.len()),
+            Valid::False => "verdict: a check failed".to_owned(),
+            Valid::Unknown => "verdict: unknown, because the test machine failed".to_owned(),
         });
         lines
     }

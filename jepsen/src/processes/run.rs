@@ -8,7 +8,7 @@ use super::final_state::{self, Final};
 use super::machine::Machine;
 use super::nemesis::{Event, Failure, Nemesis, STEADY_RATE};
 use super::record::{self, Record, Valid};
-use super::{TestMachineError, io};
+use super::{TestMachineError, io, timeline};
 use crate::evidence::{Evidence, Violation};
 use crate::program::say;
 use crate::simulation::{Recording, Trace};
@@ -52,6 +52,8 @@ pub struct RunOptions {
     pub nemesis: Vec<Fault>,
     /// Faults that must happen, otherwise the run fails.
     pub require: Vec<Fault>,
+    /// Skips the faults that this machine cannot produce, even required ones.
+    pub where_possible: bool,
     /// How long clients send requests and the nemesis injects faults.
     pub lasts: Duration,
     /// Chooses the faults, their targets and their times. (Processes and the kernel do not depend on the
@@ -79,8 +81,10 @@ pub async fn run(options: &RunOptions) -> Result<bool, TestMachineError> {
         machine.fake_time = Err("no fault needs it".into());
     }
     say(&format!("seed {}: {}", options.seed, names(&faults)));
-    for (fault, why) in &skipped {
-        say(&format!("  not possible: {fault}: {why}"));
+    print_impossible(&skipped, options.where_possible);
+    if faults.is_empty() {
+        say("this machine can produce none of these faults; --list shows the possible ones");
+        return Ok(options.where_possible);
     }
     let trace = Trace::begin(Recording::Off);
     let began = Instant::now();
@@ -111,13 +115,27 @@ pub async fn run(options: &RunOptions) -> Result<bool, TestMachineError> {
         result = collect_evidence(&mut nemesis, until, options, &last, &mut evidence).await;
     }
     gather(&nemesis, &mut evidence, &mut record, &options.out);
-    record.judge(result, &evidence, &options.require);
+    record.judge(result, &evidence);
     record.write(&options.out, &evidence, &nemesis.events)?;
-    for line in record.lines() {
+    let timeline = timeline::lines(&evidence, &nemesis.events, &record.leaderships);
+    for line in timeline.into_iter().chain(record.lines()) {
         say(&line);
     }
-    say(&format!("everything is in {}", options.out.display()));
     Ok(record.valid == Valid::True)
+}
+
+/// Prints one line for each reason, or for each skip, because the test suite counts those lines.
+fn print_impossible(skipped: &BTreeMap<String, String>, as_skips: bool) {
+    let mut by_reason: BTreeMap<&str, Vec<&str>> = BTreeMap::new();
+    for (fault, why) in skipped {
+        match as_skips {
+            true => say(&format!("SKIPPED the fault {fault}: {why}")),
+            false => by_reason.entry(why).or_default().push(fault),
+        }
+    }
+    for (why, faults) in by_reason {
+        say(&format!("  not possible: {}: {why}", faults.join(", ")));
+    }
 }
 
 fn names(faults: &[Fault]) -> String {

@@ -27,6 +27,8 @@ const UNSHARE: [&str; 9] = [
     "--",
 ];
 
+const LOOPBACK_UP: [&str; 5] = ["ip", "link", "set", "lo", "up"];
+
 /// Checks whether this process runs inside its own namespaces.
 ///
 /// # Errors
@@ -104,11 +106,7 @@ fn new_folder(within: &Path, name: &str) -> io::Result<PathBuf> {
 /// Fails if the program cannot be started.
 pub fn run(seed: u64, out: &Path) -> io::Result<ExitStatus> {
     let own = std::env::current_exe()?;
-    let tried = Command::new("setpriv")
-        .args(["--pdeathsig", "KILL", "--", "unshare"])
-        .args(UNSHARE)
-        .arg("true")
-        .output();
+    let tried = in_namespaces().args(LOOPBACK_UP).output();
     let lacks = match tried {
         Ok(output) if output.status.success() => None,
         Ok(output) => Some(String::from_utf8_lossy(&output.stderr).trim().to_owned()),
@@ -116,10 +114,8 @@ pub fn run(seed: u64, out: &Path) -> io::Result<ExitStatus> {
     };
     let mut command = match lacks {
         None => {
-            // The inner process is killed when this process ends, for any reason.
-            let mut command = Command::new("setpriv");
-            command.args(["--pdeathsig", "KILL", "--", "unshare"]);
-            command.args(UNSHARE).arg(own).env(SEALED, "yes");
+            let mut command = in_namespaces();
+            command.arg(own).env(SEALED, "yes");
             command
         }
         Some(why) => {
@@ -150,16 +146,24 @@ pub fn run(seed: u64, out: &Path) -> io::Result<ExitStatus> {
     status
 }
 
-/// Prepares the inside of the namespaces: a private folder for names of network namespaces, and
-/// loopback.
+/// Returns a command that runs its arguments in new namespaces. They are killed when this process ends,
+/// for any reason. A user who is not root gets the rights over them from a user namespace.
+fn in_namespaces() -> Command {
+    let mut command = Command::new("setpriv");
+    command.args(["--pdeathsig", "KILL", "--", "unshare"]);
+    if !rustix::process::geteuid().is_root() {
+        command.args(["--user", "--map-root-user"]);
+    }
+    command.args(UNSHARE);
+    command
+}
+
+/// Enables loopback inside the namespaces.
 ///
 /// # Errors
 /// Fails if the machine does not allow this.
 pub(super) fn prepare() -> Result<(), super::TestMachineError> {
-    let names = Path::new("/run/netns");
-    std::fs::create_dir_all(names).map_err(super::io("/run/netns"))?;
-    super::tool(&["mount", "-t", "tmpfs", "tmpfs", "/run/netns"])?;
-    super::tool(&["ip", "link", "set", "lo", "up"]).map(drop)
+    super::tool(&LOOPBACK_UP).map(drop)
 }
 
 #[cfg(test)]

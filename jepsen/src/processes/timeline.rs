@@ -29,6 +29,44 @@ fn escaped(text: &str) -> String {
         .replace('"', "&quot;")
 }
 
+/// Returns a table with a row for each round of faults and for the quiet times between them.
+pub(super) fn lines(
+    evidence: &Evidence,
+    events: &[Event],
+    leaderships: &Leaderships,
+) -> Vec<String> {
+    let operations = &evidence.journal.operations;
+    let row = |from: Duration, to: Duration, faults: &str| {
+        let ended = operations
+            .iter()
+            .filter(|call| (from..to).contains(&call.returned));
+        let calls = ended
+            .filter(|call| matches!(call.outcome, Outcome::Acknowledged(_)))
+            .count();
+        let leader = leaderships.iter().rfind(|(_, since)| **since <= to);
+        let leader = leader.map_or("none".to_owned(), |((_, node), _)| format!("node {node}"));
+        let (from, to) = (from.as_secs_f64(), to.as_secs_f64());
+        format!("{from:6.1} {to:6.1} {calls:12}  {leader:11}  {faults}")
+    };
+    let mut lines = vec!["from s   to s acknowledged  last leader  faults".to_owned()];
+    let mut quiet_since = Duration::ZERO;
+    for round in events.chunk_by(|one, next| one.from == next.from) {
+        let faults: Vec<&str> = round.iter().map(|event| event.fault).collect();
+        let Event { from, to, .. } = round[0];
+        lines.extend([
+            row(quiet_since, from, "-"),
+            row(from, to, &faults.join(", ")),
+        ]);
+        quiet_since = to;
+    }
+    let end = operations.iter().map(|call| call.returned).max();
+    lines.extend(
+        end.filter(|end| *end > quiet_since)
+            .map(|end| row(quiet_since, end, "-")),
+    );
+    lines
+}
+
 /// Returns a self-contained HTML page.
 pub(super) fn draw(evidence: &Evidence, events: &[Event], leaderships: &Leaderships) -> String {
     let operations = &evidence.journal.operations;
@@ -137,5 +175,34 @@ fn latencies(svg: &mut String, evidence: &Evidence, end: Duration, top: f64) {
             top + LATENCIES + ROW
         )
         .ok();
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn faults_of_one_round_share_a_row_with_the_last_leader() {
+        let at = Duration::from_secs;
+        let event = |fault| Event {
+            from: at(3),
+            to: at(7),
+            fault,
+            what: String::new(),
+        };
+        let leaders = Leaderships::from([((1, 1), at(1)), ((2, 3), at(4))]);
+        let table = lines(
+            &Evidence::default(),
+            &["kill-leader", "bridge"].map(event),
+            &leaders,
+        );
+        assert_eq!(
+            table[1..],
+            [
+                "   0.0    3.0            0  node 1       -",
+                "   3.0    7.0            0  node 3       kill-leader, bridge"
+            ]
+        );
     }
 }

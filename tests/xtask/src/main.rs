@@ -107,6 +107,9 @@ enum Command {
     /// Simulate whole clusters under faults, each from a seed
     #[command(disable_help_flag = true)]
     Sim(Arguments),
+    /// Break a cluster for a minute, and print a timeline and a verdict
+    #[command(disable_help_flag = true)]
+    Chaos(Arguments),
     /// Break real processes, disks and networks
     #[command(disable_help_flag = true)]
     Jepsen(Arguments),
@@ -176,6 +179,7 @@ fn main() -> ExitCode {
         Command::Pitfalls { numbers } => pitfalls::run(&numbers),
         Command::Plant(args) => plant::run(&args),
         Command::Sim(arguments) => simulation::run(arguments),
+        Command::Chaos(arguments) => jepsen::chaos(arguments),
         Command::Jepsen(arguments) => jepsen::run(arguments),
         Command::Adversity(arguments) => measured::adversity(arguments),
         Command::Soak(arguments) => measured::soak(arguments),

@@ -35,6 +35,9 @@ struct Arguments {
     /// Fail if one of these faults did not happen
     #[arg(long, value_delimiter = ',')]
     require: Vec<String>,
+    /// Skip each fault that this machine cannot produce, even a required one
+    #[arg(long)]
+    where_possible: bool,
     /// Run a long series, and continue it at the next start
     #[arg(long, value_parser = [PROCESSES_NIGHTLY.name], conflicts_with_all = ["seed", "out"])]
     #[arg(requires = "folder")]
@@ -80,6 +83,7 @@ fn perform(arguments: &Arguments) -> Result<bool, String> {
         nodes: arguments.nodes,
         nemesis: kinds(&arguments.nemesis)?,
         require: kinds(&arguments.require)?,
+        where_possible: arguments.where_possible,
         lasts: lasts(arguments, TIME_LIMIT),
         seed,
         binary: binary(arguments.binary.as_ref())?,
@@ -95,7 +99,9 @@ fn kinds(names: &[String]) -> Result<Vec<Fault>, String> {
         [name] if name == "drawn" => Ok(Vec::new()),
         names => names
             .iter()
-            .map(|name| Fault::named(name).ok_or_else(|| format!("no fault is called {name}")))
+            .map(|name| {
+                Fault::named(name).ok_or_else(|| format!("no fault is called {name}; see --list"))
+            })
             .collect(),
     }
 }
@@ -113,6 +119,9 @@ fn command(arguments: &Arguments, seed: u64) -> String {
     );
     if !arguments.require.is_empty() {
         command += &format!(" --require {}", arguments.require.join(","));
+    }
+    if arguments.where_possible {
+        command += " --where-possible";
     }
     command
 }

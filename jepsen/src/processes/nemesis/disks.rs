@@ -36,6 +36,13 @@ pub(super) enum Harm {
 }
 
 impl File {
+    fn find(self, dir: &Path) -> Result<Vec<PathBuf>, TestMachineError> {
+        let mut files = Vec::new();
+        collect(dir, &mut files).map_err(io("files of a node"))?;
+        files.retain(|file| self.is(dir, file));
+        Ok(files)
+    }
+
     fn is(self, dir: &Path, path: &Path) -> bool {
         let name = path.file_name().unwrap_or_default().to_string_lossy();
         let below = path.strip_prefix(dir).unwrap_or(path).to_string_lossy();
@@ -72,7 +79,7 @@ impl Nemesis {
     }
 
     pub(super) fn full_disk(&mut self) -> FaultResult {
-        self.on_one("full is the disk of", |host| {
+        self.on_one("no free disk space on", |host| {
             host.may_end = true;
             host.disk.fill(0)
         })
@@ -122,14 +129,17 @@ impl Nemesis {
             return Ok(None);
         };
         let dir = self.cluster.hosts[at].disk.data_dir();
-        let mut files = Vec::new();
-        collect(&dir, &mut files).map_err(io("files of a node"))?;
-        files.retain(|file| kind.is(&dir, file));
-        if files.is_empty() {
+        if kind.find(&dir)?.is_empty() {
             return Ok(None);
         }
         self.kill_these([at])?;
-        let count = if kind == File::Index { files.len() } else { 1 };
+        // The node may have merged or purged files until its end.
+        let files = kind.find(&dir)?;
+        let count = if kind == File::Index {
+            files.len()
+        } else {
+            files.len().min(1)
+        };
         let mut damages = Vec::new();
         for _ in 0..count {
             let file = files.choose(&mut self.chance).cloned().unwrap_or_default();
@@ -146,7 +156,7 @@ impl Nemesis {
         self.cluster.hosts[at].spoiled = true;
         let node = self.cluster.hosts[at].node.unwrap_or_default();
         self.cluster.watch.may_forget(node);
-        let what = format!("spoiled {} of", damages.join(", "));
+        let what = format!("damaged {} of", damages.join(", "));
         Ok(self.describe_fault(&what, &[at]))
     }
 

@@ -1,75 +1,13 @@
-//! Properties over random mutations: two replicas agree, the invariants hold, and most mutations
-//! are accepted. One replica gets each entry as bytes, and sometimes reads its whole state back
-//! from bytes, as after a restart. There are also properties of arithmetic and keys.
+//! Properties of arithmetic and keys.
 
 #![cfg(test)]
 
 use proptest::prelude::*;
-use std::collections::BTreeSet;
 use steadfast_engine::id::{NamespaceNumber, QueueKey, TaskKind};
 use steadfast_engine::retry;
 use steadfast_engine::tables::keys;
 use steadfast_engine::time::Span;
 use steadfast_proto::temporal::common::v1::RetryPolicy;
-
-#[path = "properties/history.rs"]
-mod history;
-#[path = "workflows/memory.rs"]
-mod memory;
-#[path = "properties/mutations.rs"]
-mod mutations;
-
-use history::History;
-
-const SEEDS: u64 = 6;
-const STEPS: u64 = 2_500;
-/// Steps between two comparisons of the replicas.
-const COMPARED_EVERY: u64 = 20;
-
-#[test]
-fn replicas_agree_whatever_happens() {
-    let mut seen = BTreeSet::new();
-    for seed in 0..SEEDS {
-        let mut history = History::new(seed);
-        while history.step < STEPS {
-            let mutation = history.mutation();
-            history.propose(mutation);
-            if history.step.is_multiple_of(COMPARED_EVERY) {
-                history.restart_and_compare(seed);
-            }
-        }
-        let accepted: u64 = history.accepted.values().sum();
-        assert!(
-            accepted > history.refused,
-            "seed {seed}: {accepted}, {}",
-            history.refused
-        );
-        seen.extend(history.accepted.into_keys());
-    }
-    let names = [
-        "StartWorkflowExecution",
-        "ClaimTask",
-        "ReturnTask",
-        "RespondWorkflowTaskCompleted",
-        "RespondActivityTaskCompleted",
-        "RespondActivityTaskFailed",
-        "RespondActivityTaskCanceled",
-        "RecordActivityTaskHeartbeat",
-        "FireDue",
-        "DeliverMessage",
-        "RegisterNamespace",
-        "UpdateNamespace",
-        "AddSearchAttributes",
-        "SetConfig",
-        "DeleteWorkflowExecution",
-    ];
-    for name in names {
-        assert!(
-            seen.contains(name),
-            "{name} was accepted at least once: {seen:?}"
-        );
-    }
-}
 
 proptest! {
     /// The wait never shrinks, never exceeds the cap, and never overflows.
@@ -114,35 +52,5 @@ proptest! {
             // Kinds above 1 are read as activities.
             prop_assert_eq!(keys::queue_task_key(&queue, sequence).len(), bytes.len());
         }
-    }
-}
-
-/// Removes records and checks that the invariants detect the damage.
-#[test]
-fn damage_is_seen() {
-    let (mut seen, mut missed) = (BTreeSet::new(), BTreeSet::new());
-    for seed in 0..4 {
-        let mut history = History::new(seed);
-        while history.step < 200 {
-            let mutation = history.mutation();
-            history.propose(mutation);
-        }
-        for (family, loss_is_seen) in history.detect_losses() {
-            if loss_is_seen { &mut seen } else { &mut missed }.insert(family);
-        }
-    }
-    assert!(missed.is_empty(), "{missed:?}");
-    let families = [
-        "Activity",
-        "ActivityById",
-        "Child",
-        "Due",
-        "HistoryBatch",
-        "QueueTask",
-        "Run",
-        "Visibility",
-    ];
-    for family in families {
-        assert!(seen.contains(family), "{family}: {seen:?}");
     }
 }

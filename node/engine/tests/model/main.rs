@@ -13,16 +13,19 @@ mod activities;
 mod batch;
 mod commands;
 mod counts;
+mod damage;
 mod details;
+mod each_step;
 mod kinds;
 #[path = "../workflows/memory.rs"]
 mod memory;
 mod mutations;
+#[path = "../workflows/restore.rs"]
+mod restore;
 mod schedules;
 mod stored;
 mod tagged_fields;
 mod walk;
-#[path = "../workflows/walk_updates.rs"]
 mod walk_updates;
 
 use counts::{COUNT_MIN, Counts};

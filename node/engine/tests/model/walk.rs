@@ -32,6 +32,8 @@ pub(crate) struct Walk {
     /// The version to which random mutations raise the engine.
     pub(crate) engine_version_max: u32,
     pub(crate) memory: Memory,
+    /// A second replica, for the checks that are too costly for every walk.
+    pub(crate) follower: Option<Memory>,
     pub(crate) workflow_tasks: Vec<TaskToken>,
     pub(crate) activity_tasks: Vec<TaskToken>,
     /// Runs that recent mutations changed.
@@ -63,6 +65,7 @@ impl Walk {
             now: Timestamp(1_700_000_000_000_000_000),
             engine_version_max: ENGINE_VERSION,
             memory: Memory::default(),
+            follower: None,
             workflow_tasks: Vec::new(),
             activity_tasks: Vec::new(),
             runs: Vec::new(),
@@ -129,6 +132,9 @@ impl Walk {
         };
         self.log.push(bincode::serialize(&proposed).unwrap());
         let applied = apply(&self.memory, &proposed).unwrap();
+        if let Some(follower) = &mut self.follower {
+            crate::each_step::follow(follower, &proposed, &applied);
+        }
         self.record_applied(applied, &proposed.mutation);
         if self.step.is_multiple_of(WHOLE_STATE_EVERY) {
             self.check_all();
@@ -274,10 +280,7 @@ impl Walk {
             let applied = apply(&memory, &proposed).unwrap();
             memory.merge(applied.changes);
             if step.is_multiple_of(mark_every) {
-                for record in memory.0.values_mut() {
-                    let bytes = bincode::serialize(&**record).unwrap();
-                    *record = Arc::new(bincode::deserialize(&bytes).unwrap());
-                }
+                memory = read_back(&memory);
             }
             if step.is_multiple_of(DIGEST_EVERY) {
                 digests.push(digest(&memory));
@@ -302,4 +305,13 @@ pub(crate) fn digest(memory: &Memory) -> u64 {
         }
     }
     hasher.digest()
+}
+
+/// Returns the state as a restart reads it from bytes.
+pub(crate) fn read_back(memory: &Memory) -> Memory {
+    let records = memory.0.iter().map(|(key, record)| {
+        let bytes = bincode::serialize(&**record).unwrap();
+        (key.clone(), Arc::new(bincode::deserialize(&bytes).unwrap()))
+    });
+    Memory(records.collect())
 }

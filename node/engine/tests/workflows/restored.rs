@@ -1,5 +1,6 @@
 //! Turns a backup's state into that of a new cluster.
 
+use crate::restore::restore;
 use crate::story::{command, complete_workflow, poll, seconds, start_request};
 use crate::world::World;
 use steadfast_engine::effect::{AssignedActivityTask, AssignedTask};
@@ -7,9 +8,7 @@ use steadfast_engine::id::{Reservation, TaskKind};
 use steadfast_engine::mutation::{ActivityTarget, Mutation, TaskToken};
 use steadfast_engine::proto::Proto;
 use steadfast_engine::read::namespace;
-use steadfast_engine::restore::{OpenRuns, new_cluster, void_activities, void_workflow_task};
-use steadfast_engine::tables::keys::{activity_prefix, prefix_end};
-use steadfast_engine::tables::{ActivityState, Record, Tables, WorkflowTaskPhase};
+use steadfast_engine::restore::new_cluster;
 use steadfast_engine::{Refusal, Reply};
 use steadfast_proto::temporal::command::v1::command::Attributes;
 use steadfast_proto::temporal::command::v1::{Command, ScheduleActivityTaskCommandAttributes};
@@ -17,47 +16,6 @@ use steadfast_proto::temporal::common::v1::ActivityType;
 use steadfast_proto::temporal::enums::v1::CommandType;
 use steadfast_proto::temporal::taskqueue::v1::TaskQueue;
 use steadfast_proto::temporal::workflowservice::v1 as wire;
-
-/// Restores the world into a cluster with this id, as the shell does. Returns the number of open
-/// runs.
-pub(crate) fn restore(world: &mut World, cluster_id: &str) -> usize {
-    let changes = new_cluster(&world.memory, cluster_id).unwrap();
-    world.memory.merge(changes);
-    let (mut runs, mut open) = (OpenRuns::default(), 0);
-    loop {
-        let slice = runs.next(&world.memory).unwrap();
-        if slice.is_empty() {
-            break;
-        }
-        open += slice.len();
-        for run in slice {
-            if let Some(changes) = void_workflow_task(&world.memory, &run).unwrap() {
-                world.memory.merge(changes);
-            }
-            let mut from = None;
-            while let Some(changes) = void_activities(&world.memory, &run, &mut from).unwrap() {
-                world.memory.merge(changes);
-            }
-        }
-    }
-    world.check();
-    for run in world.runs().iter().filter(|run| run.close.is_none()) {
-        assert!(run.sticky.is_none(), "no worker has it in its cache");
-        if let Some(task) = &run.workflow_task {
-            assert!(!task.sticky);
-            let waits = !matches!(task.phase, WorkflowTaskPhase::Started { .. });
-            assert!(waits || task.returned != 0, "no worker has its task");
-        }
-        let prefix = activity_prefix(&run.run);
-        let end = prefix_end(&prefix);
-        for (_, record) in world.memory.scan(&prefix, &end, 1_000, false).unwrap() {
-            let started = matches!(&*record, Record::Activity(activity)
-                if matches!(activity.state, ActivityState::Started { .. }));
-            assert!(!started, "no worker has an activity of it");
-        }
-    }
-    open
-}
 
 fn activity(id: &str) -> Command {
     let attributes = ScheduleActivityTaskCommandAttributes {
@@ -136,7 +94,7 @@ fn claims_are_void_and_everything_is_handed_out_again_as_it_was() {
     let before = world.histories();
 
     let stamp = namespace::meta(&world.memory).unwrap().applied_at;
-    assert_eq!(restore(&mut world, "another"), 3);
+    assert_eq!(restore(&mut world.memory, "another"), 3);
 
     let meta = namespace::meta(&world.memory).unwrap();
     assert_eq!(meta.cluster_id, "another");

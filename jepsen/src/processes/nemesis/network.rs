@@ -61,7 +61,7 @@ impl Nemesis {
     pub(super) fn isolate(&self, part: impl IntoIterator<Item = usize>) -> Option<String> {
         let part: Vec<usize> = part.into_iter().collect();
         self.cut(&part, true, true);
-        self.describe_fault("alone:", &part)
+        self.describe_fault("isolated", &part)
     }
 
     pub(super) fn mute_leader(&self) -> Option<String> {
@@ -138,7 +138,7 @@ impl Nemesis {
             self.link_to_clients(*a, link);
             self.link_from_clients(*a, link);
         }
-        Some(format!("everywhere: {weather:?}"))
+        Some(format!("on all links: {weather:.2?}"))
     }
 
     /// Cuts the links from some hosts to all others, the links to them, or both.

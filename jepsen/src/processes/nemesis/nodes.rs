@@ -52,7 +52,8 @@ impl Nemesis {
 
     /// Describes a fault of some hosts. Returns `None` if there are no hosts.
     pub(super) fn describe_fault(&self, what: &str, places: &[usize]) -> Option<String> {
-        (!places.is_empty()).then(|| format!("{what} {}", self.names(places)))
+        let nodes = if places.len() == 1 { "node" } else { "nodes" };
+        (!places.is_empty()).then(|| format!("{what} {nodes} {}", self.names(places)))
     }
 
     async fn stop(&mut self, at: usize) -> FaultResult {

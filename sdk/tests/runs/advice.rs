@@ -170,6 +170,17 @@ fn any_error_becomes_a_failure_with_the_line_of_the_question_mark() {
     }
 }
 
+/// The way out that docs/compatibility.md names.
+#[test]
+fn from_any_converts_an_error_that_is_not_send() {
+    #[derive(Debug, thiserror::Error)]
+    #[error("{0} is sold out")]
+    struct SoldOut(std::rc::Rc<str>);
+    let failure = Failure::from_any(SoldOut("tea".into()));
+    assert_eq!(failure.error_type(), Some("SoldOut"));
+    assert_eq!(failure.to_string(), "tea is sold out");
+}
+
 /// An error that writes its source into its own text, as many do.
 #[derive(Debug, thiserror::Error)]
 #[error("cannot read the order: {0}")]

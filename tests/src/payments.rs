@@ -1,10 +1,9 @@
-//! A payments server that honours `Idempotency-Key`, for the activity of the seed document.
+//! A payments server that honours `Idempotency-Key`, for the tests of the order example.
 
 use crate::{Error, io, wait_for};
 use axum::Router;
 use axum::extract::State;
-use axum::http::{HeaderMap, StatusCode, header};
-use axum::response::{IntoResponse, Response};
+use axum::http::{HeaderMap, StatusCode};
 use axum::routing::post;
 use futures::future::BoxFuture;
 use parking_lot::Mutex;
@@ -47,7 +46,7 @@ impl Payments {
             );
             let book = Arc::new(Mutex::new(Book::default()));
             let router = Router::new()
-                .route("/v1/charges", post(charge))
+                .route("/payments", post(charge))
                 .with_state(Arc::clone(&book));
             tokio::spawn(async move { axum::serve(listener, router).await });
             Ok(Self { url, book })
@@ -95,7 +94,7 @@ impl Payments {
 async fn charge(
     State(book): State<Arc<Mutex<Book>>>,
     headers: HeaderMap,
-) -> Result<Response, StatusCode> {
+) -> Result<String, StatusCode> {
     let key = headers
         .get("Idempotency-Key")
         .and_then(|value| value.to_str().ok());
@@ -117,10 +116,5 @@ async fn charge(
     let mut book = book.lock();
     let order = book.orders.entry(key.clone()).or_default();
     order.charged = 1;
-    let receipt = serde_json::json!({ "transactionId": format!("tx-{key}") });
-    Ok((
-        [(header::CONTENT_TYPE, "application/json")],
-        receipt.to_string(),
-    )
-        .into_response())
+    Ok(format!("receipt-{key}"))
 }

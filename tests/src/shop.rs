@@ -1,18 +1,18 @@
-//! A shop for the tests of the seed document's questions: three nodes and a payments server.
+//! A shop for the tests of `examples/order_typescript`: three nodes and a payments server.
 
 use crate::Error;
 use crate::client::Client;
 use crate::cluster::Cluster;
 use crate::payments::Payments;
 use crate::program::Program;
-use crate::sdk::{OrderWorker, order_worker};
+use crate::sdk::typescript;
 use std::time::Duration;
 use steadfast_proto::temporal::enums::v1::{EventType, RetryState};
 use steadfast_proto::temporal::history::v1::HistoryEvent;
 use steadfast_proto::temporal::history::v1::history_event::Attributes;
 
 /// The queue of the order workers.
-pub const QUEUE: &str = "orders";
+pub const QUEUE: &str = "checkout";
 
 /// Three nodes and a payments server.
 #[derive(Debug)]
@@ -20,7 +20,6 @@ pub struct Shop {
     pub cluster: Cluster,
     /// The server that the orders' charges go to.
     pub payments: Payments,
-    variant: &'static str,
 }
 
 /// A started order.
@@ -31,16 +30,15 @@ pub struct Order {
 }
 
 impl Shop {
-    /// Opens a shop with a variant of the order workflow: `verbatim` or `retry`.
+    /// Starts the nodes and the payments server.
     ///
     /// # Errors
     /// [`Error`] when the nodes do not start.
-    pub async fn open(variant: &'static str) -> Result<Self, Error> {
+    pub async fn open() -> Result<Self, Error> {
         let cluster = Cluster::start(3).await?;
         Ok(Self {
             cluster,
             payments: Payments::start().await?,
-            variant,
         })
     }
 
@@ -49,14 +47,17 @@ impl Shop {
     /// # Errors
     /// [`Error`] when the worker does not get ready.
     pub async fn worker(&self, node: u64, identity: &str) -> Result<Program, Error> {
-        order_worker(&OrderWorker {
-            address: &self.cluster.addresses(node).grpc,
-            task_queue: QUEUE,
+        let mut worker = Program::start(
             identity,
-            payments_url: self.payments.url(),
-            variant: self.variant,
-        })
-        .await
+            typescript("order/out/worker.js")?
+                .arg(identity)
+                .env("TEMPORAL_ADDRESS", &self.cluster.addresses(node).grpc)
+                .env("BANK_URL", self.payments.url()),
+        )?;
+        worker
+            .wait_for_line("ready", Duration::from_secs(60))
+            .await?;
+        Ok(worker)
     }
 
     /// Returns a client of all nodes.
@@ -111,10 +112,8 @@ impl Shop {
 }
 
 async fn start(client: &Client, id: &str) -> Result<Order, Error> {
-    let arguments = [serde_json::json!(42), serde_json::json!(id)];
-    let run_id = client
-        .start("orderProcessingWorkflow", id, QUEUE, &arguments)
-        .await?;
+    let arguments = [serde_json::json!({ "id": id, "cents": 1999 })];
+    let run_id = client.start("checkout", id, QUEUE, &arguments).await?;
     Ok(Order {
         workflow_id: id.to_owned(),
         run_id,

@@ -69,9 +69,23 @@ fn test_programs(release: &str) -> Result<(), String> {
     test(&["--doc"])
 }
 
+/// Returns whether the programs of a release are today's. Comments and prose do not count.
 fn is_unchanged(release: &str) -> bool {
-    let arguments = [&["diff", "--quiet", release, "--"][..], &PROGRAMS].concat();
-    run_in(&root(), "git", &arguments).is_ok()
+    let git = |arguments: &[&str]| run_in(&root(), "git", arguments);
+    let [examples, pages @ ..] = PROGRAMS;
+    let has_same_code = |page: &&str| {
+        let today = fs::read_to_string(root().join(page)).unwrap_or_default();
+        let released = git(&["show", &format!("{release}:{page}")]);
+        released.is_ok_and(|released| rust_blocks(&released).eq(rust_blocks(&today)))
+    };
+    // The filter leaves out added files.
+    let diff = ["diff", "--diff-filter=a", "-I^ *// ", release];
+    let changes = git(&[&diff[..], &["--", examples, ":!*.md"]].concat());
+    changes.is_ok_and(|changes| changes.is_empty()) && pages.iter().all(has_same_code)
+}
+
+fn rust_blocks(page: &str) -> impl Iterator<Item = &str> {
+    page.split("```").filter(|part| part.starts_with("rust"))
 }
 
 fn is_in_history(release: &str) -> bool {

@@ -26,18 +26,25 @@ pub(crate) fn temporal_server() -> Result<PathBuf, String> {
     )
 }
 
-/// Installs the SDKs that are missing, and copies the test programs.
+/// Installs the SDKs that are missing, and builds the programs that use them.
 pub(crate) fn install() -> Result<(), String> {
+    install_sdks()?;
+    // Below this folder, the example finds the installed packages. The lint checks its types.
+    let typescript = target_dir().join("sdk/typescript");
+    let order = typescript.join("order");
+    copy_files(&root().join("examples/order_typescript"), &order)?;
+    run(
+        &order,
+        typescript.join("node_modules/.bin/tsc"),
+        ["--noCheck", "--noResolve"],
+    )
+}
+
+fn install_sdks() -> Result<(), String> {
     let sources = root().join("tests/sdk");
     let folder = target_dir().join("sdk");
     let typescript = folder.join("typescript");
-    make(&typescript)?;
-    for path in files(&sources.join("typescript"))? {
-        let Some(name) = path.file_name() else {
-            continue;
-        };
-        fs::copy(&path, typescript.join(name)).map_err(|error| fault(&path, &error))?;
-    }
+    copy_files(&sources.join("typescript"), &typescript)?;
     install_command(&folder)?;
     let requirements = sources.join("python/requirements.txt");
     let lock = sources.join("typescript/package-lock.json");
@@ -157,6 +164,15 @@ fn finish(name: &str, command: &mut Command) -> Result<(), String> {
     } else {
         Err(format!("{name} failed ({status})"))
     }
+}
+
+fn copy_files(from: &Path, to: &Path) -> Result<(), String> {
+    make(to)?;
+    for path in files(from)? {
+        let copy = to.join(path.file_name().unwrap_or_default());
+        fs::copy(&path, copy).map_err(|error| fault(&path, &error))?;
+    }
+    Ok(())
 }
 
 fn files(folder: &Path) -> Result<Vec<PathBuf>, String> {

@@ -1,5 +1,4 @@
-//! Runs the TypeScript order workflow of the seed document, unchanged, with the official SDK against
-//! three nodes. Does the same while nodes are killed.
+//! The customer of `examples/order_typescript` pays once, also if the bank fails or nodes are killed.
 
 use std::time::Duration;
 use steadfast_proto::temporal::enums::v1::EventType;
@@ -8,13 +7,13 @@ use steadfast_tests::shop::{self, Order, Shop, event_types};
 
 #[tokio::test]
 async fn order_workflow_completes_with_one_charge() -> Result<(), Error> {
-    let shop = Shop::open("verbatim").await?;
+    let shop = Shop::open().await?;
     let _worker = shop.worker(1, "worker-1").await?;
     let order = shop.order("order-1").await?;
     let history = shop.completed(&order).await?;
     assert_eq!(
         shop::result(&history),
-        "\"Order order-1 fully processed. Tx: tx-order-1\""
+        "\"order-1 is paid with receipt-order-1\""
     );
     let charges = shop.payments.charges("order-1");
     assert_eq!((charges.calls.len(), charges.charged), (1, 1));
@@ -23,7 +22,7 @@ async fn order_workflow_completes_with_one_charge() -> Result<(), Error> {
 
 #[tokio::test]
 async fn retried_charge_waits_two_four_and_eight_seconds() -> Result<(), Error> {
-    let shop = Shop::open("retry").await?;
+    let shop = Shop::open().await?;
     shop.payments.fail_first(3);
     let _worker = shop.worker(2, "worker-1").await?;
     let order = shop.order("order-r").await?;
@@ -38,13 +37,17 @@ async fn retried_charge_waits_two_four_and_eight_seconds() -> Result<(), Error> 
         );
     }
     let started = shop::started_attempts(&history);
-    assert_eq!(started, [4, 1], "attempts of the charge and of the update");
+    assert_eq!(
+        started,
+        [4, 1],
+        "attempts of the charge and of the confirmation"
+    );
     Ok(())
 }
 
 #[tokio::test]
 async fn charge_that_always_fails_is_called_five_times() -> Result<(), Error> {
-    let shop = Shop::open("retry").await?;
+    let shop = Shop::open().await?;
     shop.payments.fail_first(u32::MAX);
     let _worker = shop.worker(3, "worker-1").await?;
     let order = shop.order("order-f").await?;
@@ -60,7 +63,7 @@ async fn charge_that_always_fails_is_called_five_times() -> Result<(), Error> {
 
 #[tokio::test]
 async fn leader_killed_in_mid_activity_changes_nothing() -> Result<(), Error> {
-    let mut shop = Shop::open("verbatim").await?;
+    let mut shop = Shop::open().await?;
     shop.payments.delay(Duration::from_secs(4));
     let leader = shop.cluster.leader().await?;
     let others = shop.others(leader);
@@ -75,13 +78,13 @@ async fn leader_killed_in_mid_activity_changes_nothing() -> Result<(), Error> {
         (1, 1),
         "the charge is not called again"
     );
-    assert_eq!(worker.lines_with("BEGIN updateDatabase order-k").len(), 1);
+    assert_eq!(worker.lines_with("confirming order-k").len(), 1);
     Ok(())
 }
 
 #[tokio::test]
 async fn all_nodes_killed_and_restarted_lose_nothing() -> Result<(), Error> {
-    let mut shop = Shop::open("verbatim").await?;
+    let mut shop = Shop::open().await?;
     shop.payments.delay(Duration::from_secs(5));
     let worker = shop.worker(1, "worker-1").await?;
     let order: Order = shop.order("order-a").await?;
@@ -94,6 +97,6 @@ async fn all_nodes_killed_and_restarted_lose_nothing() -> Result<(), Error> {
         (1, 1),
         "the charge is not called again"
     );
-    assert_eq!(worker.lines_with("END chargeCreditCard order-a").len(), 1);
+    assert_eq!(worker.lines_with("collected order-a").len(), 1);
     Ok(())
 }

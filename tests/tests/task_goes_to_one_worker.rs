@@ -1,4 +1,4 @@
-//! Q4: two workers never get the same task. Eight pollers on three nodes share two thousand activity
+//! Two workers never get the same task. Eight pollers on three nodes share two thousand activity
 //! tasks, and the leader is killed twice. No (task, attempt) may be given out twice, and each task
 //! must complete. A claim whose answer never reached its worker may cost one more attempt.
 
@@ -22,7 +22,7 @@ use tonic::Request;
 
 const WORKFLOWS: usize = 100;
 const ACTIVITIES: usize = 20;
-const QUEUE: &str = "q4";
+const QUEUE: &str = "fan-out";
 const LIMIT: Duration = Duration::from_secs(150);
 
 /// How many times each (workflow id, activity id, attempt) was given out.
@@ -50,7 +50,7 @@ async fn no_task_is_handed_out_twice() -> Result<(), Error> {
     let client = Client::new(&all);
     let mut runs = Vec::new();
     for number in 0..WORKFLOWS {
-        let id = format!("q4-{number}");
+        let id = format!("fan-out-{number}");
         let run_id = client.start("fan-out", &id, QUEUE, &[]).await?;
         runs.push((id, run_id));
         if number == WORKFLOWS / 3 || number == WORKFLOWS * 2 / 3 {

@@ -1,4 +1,5 @@
-//! The questions and answers of the seed document, each as a test with official SDKs and real nodes.
+//! An order of `examples/order_typescript` completes after the loss of its worker or an outage of the
+//! cluster, and every node has its history.
 
 use prost::Message;
 use std::collections::BTreeSet;
@@ -8,42 +9,42 @@ use steadfast_proto::temporal::history::v1::History;
 use steadfast_tests::shop::{self, Shop, workflow_task_identities};
 use steadfast_tests::{Error, wait_for};
 
-/// Q1: completed activities are not repeated when another worker continues the workflow.
+/// Completed activities are not repeated when another worker continues the workflow.
 #[tokio::test]
-async fn another_worker_replays_and_completed_activities_are_suppressed() -> Result<(), Error> {
-    let shop = Shop::open("verbatim").await?;
+async fn another_worker_does_not_repeat_a_completed_activity() -> Result<(), Error> {
+    let shop = Shop::open().await?;
     let mut first = shop.worker(1, "worker-1").await?;
     shop.payments.delay(Duration::from_secs(3));
-    let order = shop.order("q1").await?;
+    let order = shop.order("replayed").await?;
     // The worker is killed after the first activity has begun. The second activity may have finished
     // or not.
     first
-        .wait_for_line("BEGIN updateDatabase q1", Duration::from_secs(60))
+        .wait_for_line("confirming replayed", Duration::from_secs(60))
         .await?;
     first.kill()?;
     let second = shop.worker(2, "worker-2").await?;
     shop.completed(&order).await?;
     assert_eq!(
-        second.lines_with("BEGIN chargeCreditCard q1").len(),
+        second.lines_with("collecting replayed").len(),
         0,
         "{:?}",
         second.lines()
     );
-    assert_eq!(shop.payments.charges("q1").calls.len(), 1);
+    assert_eq!(shop.payments.charges("replayed").calls.len(), 1);
     Ok(())
 }
 
-/// Q2, scenario A: the cluster is down while an activity finishes. The worker repeats its answer.
+/// The cluster is down while an activity finishes. The worker repeats its answer.
 #[tokio::test]
 async fn completion_is_retried_until_the_cluster_is_back() -> Result<(), Error> {
-    let mut shop = Shop::open("verbatim").await?;
+    let mut shop = Shop::open().await?;
     shop.payments.delay(Duration::from_secs(2));
     let worker = shop.worker(1, "worker-1").await?;
-    let order = shop.order("q2a").await?;
-    shop.payments.wait_for_calls("q2a", 1).await?;
+    let order = shop.order("outage").await?;
+    shop.payments.wait_for_calls("outage", 1).await?;
     shop.cluster.restart_all(Duration::from_secs(4)).await?;
     shop.completed(&order).await?;
-    let charges = shop.payments.charges("q2a");
+    let charges = shop.payments.charges("outage");
     assert_eq!(
         (charges.calls.len(), charges.charged),
         (1, 1),
@@ -53,20 +54,20 @@ async fn completion_is_retried_until_the_cluster_is_back() -> Result<(), Error> 
     Ok(())
 }
 
-/// Q2, scenario A, but longer than SDKs retry: the activity times out, and the idempotency key
+/// The outage lasts longer than SDKs retry: the activity times out, and the idempotency key
 /// prevents a second charge.
 #[tokio::test]
 async fn outage_of_thirty_seconds_ends_with_the_time_out_and_one_charge() -> Result<(), Error> {
-    let mut shop = Shop::open("verbatim").await?;
+    let mut shop = Shop::open().await?;
     shop.payments.delay(Duration::from_secs(2));
     let _worker = shop.worker(1, "worker-1").await?;
-    let order = shop.order("q2a-30").await?;
-    shop.payments.wait_for_calls("q2a-30", 1).await?;
+    let order = shop.order("long-outage").await?;
+    shop.payments.wait_for_calls("long-outage", 1).await?;
     shop.cluster
         .restart_all(Duration::from_millis(30_000))
         .await?;
     shop.completed(&order).await?;
-    let charges = shop.payments.charges("q2a-30");
+    let charges = shop.payments.charges("long-outage");
     assert!(
         charges.calls.len() <= 2,
         "one more call at most: {charges:?}"
@@ -75,15 +76,15 @@ async fn outage_of_thirty_seconds_ends_with_the_time_out_and_one_charge() -> Res
     Ok(())
 }
 
-/// Q2, scenario B: the worker dies during an activity. The start-to-close time-out queues the
+/// The worker dies during an activity. The start-to-close time-out queues the
 /// activity again, and the idempotency key makes the second call harmless.
 #[tokio::test]
-async fn time_out_requeues_and_the_idempotency_key_saves_the_customer() -> Result<(), Error> {
-    let shop = Shop::open("verbatim").await?;
+async fn the_activity_of_a_dead_worker_runs_again_and_charges_once() -> Result<(), Error> {
+    let shop = Shop::open().await?;
     shop.payments.delay(Duration::from_secs(2));
     let mut first = shop.worker(1, "worker-1").await?;
-    let order = shop.order("q2b").await?;
-    shop.payments.wait_for_calls("q2b", 1).await?;
+    let order = shop.order("lost-worker").await?;
+    shop.payments.wait_for_calls("lost-worker", 1).await?;
     first.kill()?;
     let began = Instant::now();
     let _second = shop.worker(2, "worker-2").await?;
@@ -92,22 +93,22 @@ async fn time_out_requeues_and_the_idempotency_key_saves_the_customer() -> Resul
         began.elapsed() > Duration::from_secs(50),
         "the time-out of a minute was waited for"
     );
-    let charges = shop.payments.charges("q2b");
+    let charges = shop.payments.charges("lost-worker");
     assert_eq!((charges.calls.len(), charges.charged), (2, 1));
     assert_eq!(shop::started_attempts(&history), [2, 1]);
     Ok(())
 }
 
-/// Q3: there is no affinity. Two workers on two nodes share a queue, and either continues any
+/// No workflow belongs to a worker. Two workers on two nodes share a queue, and either continues any
 /// workflow.
 #[tokio::test]
 async fn workers_on_two_nodes_share_a_queue() -> Result<(), Error> {
-    let shop = Shop::open("verbatim").await?;
+    let shop = Shop::open().await?;
     let (mut one, mut two) =
         tokio::try_join!(shop.worker(1, "worker-1"), shop.worker(2, "worker-2"))?;
     let mut orders = Vec::new();
     for number in 0..40 {
-        orders.push(shop.order(&format!("q3-{number}")).await?);
+        orders.push(shop.order(&format!("shared-{number}")).await?);
     }
     let mut seen = BTreeSet::new();
     for order in &orders {
@@ -120,21 +121,21 @@ async fn workers_on_two_nodes_share_a_queue() -> Result<(), Error> {
     );
     // One worker also continues what the other has begun.
     shop.payments.delay(Duration::from_secs(3));
-    let order = shop.order("q3-last").await?;
-    shop.payments.wait_for_calls("q3-last", 1).await?;
-    let began_by_one = !one.lines_with("BEGIN chargeCreditCard q3-last").is_empty();
+    let order = shop.order("shared-last").await?;
+    shop.payments.wait_for_calls("shared-last", 1).await?;
+    let began_by_one = !one.lines_with("collecting shared-last").is_empty();
     let (runs, other) = if began_by_one {
         (&mut one, &two)
     } else {
         (&mut two, &one)
     };
-    runs.wait_for_line("END chargeCreditCard q3-last", Duration::from_secs(20))
+    runs.wait_for_line("collected shared-last", Duration::from_secs(20))
         .await?;
     tokio::time::sleep(Duration::from_millis(500)).await;
     runs.kill()?;
     shop.completed(&order).await?;
     assert_eq!(
-        shop.payments.charges("q3-last").calls.len(),
+        shop.payments.charges("shared-last").calls.len(),
         1,
         "{:?}",
         other.lines()
@@ -145,11 +146,11 @@ async fn workers_on_two_nodes_share_a_queue() -> Result<(), Error> {
 /// All nodes have the same histories, byte for byte, and the same digests.
 #[tokio::test]
 async fn histories_and_digests_of_all_nodes_are_equal() -> Result<(), Error> {
-    let shop = Shop::open("verbatim").await?;
+    let shop = Shop::open().await?;
     let _worker = shop.worker(1, "worker-1").await?;
     let mut orders = Vec::new();
     for number in 0..10 {
-        orders.push(shop.order(&format!("q8-{number}")).await?);
+        orders.push(shop.order(&format!("copied-{number}")).await?);
     }
     for order in &orders {
         let events = shop.closed(order).await?;

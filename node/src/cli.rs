@@ -27,8 +27,7 @@ use steadfast_raft::Watchdog;
     about = "Run durable workflows on a cluster that speaks Temporal's API",
     after_help = "You can also set each option as the environment variable STEADFAST_<NAME>, or as \
                   a key of the TOML file that --config names. A flag overrides the variable, and \
-                  the variable overrides the file.",
-    disable_help_subcommand = true
+                  the variable overrides the file."
 )]
 pub struct Cli {
     /// The options of all commands.
@@ -41,6 +40,7 @@ pub struct Cli {
 
 /// Options of every command.
 #[derive(Debug, clap::Args)]
+#[command(next_help_heading = "Global options")]
 pub struct GlobalArgs {
     /// Read options from this TOML file; its keys are the option names
     #[arg(long, global = true, env = "STEADFAST_CONFIG", value_name = "FILE")]

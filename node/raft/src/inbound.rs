@@ -85,7 +85,10 @@ impl Inbound {
     /// Serves a lane until one end closes it.
     pub fn accept(&self, wire: Wire) {
         let Ok(permit) = self.shared.lanes.clone().try_acquire_owned() else {
-            tracing::warn!("too many lanes: one is closed unheard");
+            tracing::warn!(
+                "closed a Raft connection, because {MAX_LANES} are open; check that only the \
+                 cluster's nodes reach the Raft port"
+            );
             return;
         };
         let seed = self.shared.seeds.fetch_add(1, Ordering::Relaxed);
@@ -121,7 +124,7 @@ impl Shared {
                 return;
             }
             Err(error) => {
-                tracing::warn!(%error, "a lane was refused");
+                tracing::warn!(%error, "refused a Raft connection; check the caller's options");
                 return;
             }
         };

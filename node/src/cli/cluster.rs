@@ -25,6 +25,7 @@ const CHANGE_LIMIT: Duration = Duration::from_secs(30);
 /// A command that needs the leader waits this long for an election.
 const ELECTION_LIMIT: Duration = Duration::from_secs(5);
 const ELECTION_POLL: Duration = Duration::from_millis(200);
+const SHARED_OPTIONS: &str = "Options of all cluster commands";
 
 /// Options of `steadfast cluster`.
 #[derive(Debug, Clone, clap::Args)]
@@ -32,10 +33,11 @@ pub struct ClusterArgs {
     /// Ask the first of these nodes that answers; gRPC addresses, separated by commas
     #[arg(long, global = true, env = "STEADFAST_ADDRESS", value_delimiter = ',',
           default_value = "127.0.0.1:7233", value_name = "HOST:PORT",
-          value_parser = config::peer_address)]
+          value_parser = config::peer_address, help_heading = SHARED_OPTIONS)]
     pub address: Vec<String>,
     /// Print the result as text or json
-    #[arg(long, global = true, env = "STEADFAST_OUTPUT", default_value = "text")]
+    #[arg(long, global = true, env = "STEADFAST_OUTPUT", default_value = "text",
+          help_heading = SHARED_OPTIONS)]
     pub output: Output,
     /// What to do
     #[command(subcommand)]

@@ -305,7 +305,7 @@ async fn serve(args: ServerArgs, identity: Identity) -> Result<(), Failure> {
     drop(probe);
     // An orderly stop in both cases: another node takes over at once, and running calls can finish.
     if timeout(STOP_WITHIN, node.stop()).await.is_err() {
-        tracing::warn!("did not stop in time; ending all the same");
+        tracing::warn!("the orderly stop took too long; the process ends now");
     }
     ended
 }

@@ -173,11 +173,14 @@ async fn send_part(parts: &Parts, part: Result<Part, Status>) -> bool {
     match timeout(IDLE_LIMIT, parts.send(part)).await {
         Ok(Ok(())) => true,
         Ok(Err(_)) => {
-            tracing::info!("whoever asked for a backup has left");
+            tracing::info!("cancelled a backup, because its client has disconnected");
             false
         }
         Err(_) => {
-            tracing::warn!("a backup is given up: nothing of it is taken");
+            tracing::warn!(
+                "cancelled a backup, because its client read nothing for {IDLE_LIMIT:?}; check the \
+                 client's disk and network, and run the backup again"
+            );
             false
         }
     }

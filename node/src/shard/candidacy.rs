@@ -30,8 +30,16 @@ pub(super) async fn watch(core: &Core) {
             stood = stands;
             if stands {
                 tracing::info!("this node may lead again");
+            } else if clock {
+                tracing::warn!(
+                    "this node stays out of elections until it has copied the majority's state, \
+                     which differs from its own; check its disk and memory, and report this"
+                );
             } else {
-                tracing::warn!("other nodes are to lead: the clock or the state here is wrong");
+                tracing::warn!(
+                    "this node stays out of elections, because its clock differs from the other \
+                     nodes' clocks; synchronise the clock"
+                );
             }
         }
         sleep(CHECK_INTERVAL).await;

@@ -93,7 +93,7 @@ impl Core {
         }
         let found = self.find_claims(office, queue, before);
         found.unwrap_or_else(|fault| {
-            tracing::error!(%fault, "a look at a queue failed");
+            tracing::error!(%fault, "a task queue cannot be read");
             Vec::new()
         })
     }

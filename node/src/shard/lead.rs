@@ -242,7 +242,7 @@ async fn watch_queues(core: &Core, office: &Office) {
             match is_sticky(core, &queue) {
                 Ok(true) => core.propose_detached(office, Mutation::AbandonStickyQueue(queue)),
                 Ok(false) => {}
-                Err(fault) => tracing::error!(%fault, "a look at a queue failed"),
+                Err(fault) => tracing::error!(%fault, "a task queue cannot be read"),
             }
         }
     }

@@ -141,7 +141,7 @@ pub(super) async fn watch(core: &Core, office: &Office) {
         if !is_complete || again {
             looked = Instant::now();
             if let Err(fault) = fail_lost_tasks(core, office, &alive).await {
-                tracing::error!(%fault, "a look for lost workflow tasks failed");
+                tracing::error!(%fault, "the search for lost workflow tasks failed");
             }
         }
         before = Some(alive);

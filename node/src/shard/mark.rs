@@ -95,7 +95,11 @@ pub(super) async fn watch_disk(core: &Core) {
                     );
                 }
             }
-            Err(error) => tracing::warn!(%error, "the disk does not tell its room"),
+            Err(error) => tracing::warn!(
+                %error,
+                "cannot read the free disk space, so the disk may fill without a warning; check \
+                 the file system of the data directory"
+            ),
         }
         sleep(if low {
             LOW_DISK_CHECK_INTERVAL

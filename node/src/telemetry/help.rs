@@ -168,6 +168,15 @@ mod tests {
     use super::*;
 
     #[test]
+    fn the_manual_lists_exactly_these_metrics() {
+        let row = |(name, help): &(&str, &str)| format!("| `steadfast_{name}` | {help} |\n");
+        let rows: String = HELP.iter().map(row).collect();
+        let page = include_str!("../../../docs/metrics.md");
+        let is_current = page.ends_with(&format!("|---|---|\n{rows}"));
+        assert!(is_current, "docs/metrics.md needs these rows:\n{rows}");
+    }
+
+    #[test]
     fn each_name_is_found() {
         assert!(HELP.iter().all(|(name, help)| of(name) == Some(help)));
         assert_eq!(of("nothing"), None);

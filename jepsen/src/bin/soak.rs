@@ -53,8 +53,8 @@ fn perform(arguments: &Arguments) -> Result<bool, String> {
     };
     let report = block_on(soak(&options, say))?;
     let holds = match report.wrong.is_empty() {
-        true => "All held.".to_owned(),
-        false => format!("**Not held:** {}.", report.wrong.join("; ")),
+        true => "The run broke no rule.".to_owned(),
+        false => format!("**Broken rules:** {}.", report.wrong.join("; ")),
     };
     let text = format!(
         "{} workflows started a second for {} minutes.\n\n{}\n{holds}\n",

@@ -110,15 +110,14 @@ pub async fn soak(options: &RunOptions, say: fn(&str)) -> Result<Report, TestMac
         ));
     }
     let text = format!(
-        "{} workflows started, {} completed, {} of them deleted {} s after their end, {} lost; {} \
-         calls failed{}. {} looks.\n\n{}",
+        "{} workflows started, {} completed, {} of them deleted {} s after their end, {} lost. {} \
+         The run took {} samples.\n\n{}",
         counts.started,
         counts.completed,
         counts.deleted,
         options.keep.as_secs(),
         counts.lost,
-        counts.errors,
-        counts.last_error(),
+        counts.failed_calls(),
         samples.moments.len(),
         page::table(&samples.moments),
     );

@@ -25,7 +25,7 @@ use serde_json::Value;
 /// The document with the figures.
 const DOCUMENT: &str = "docs/performance.md";
 const CIRCUMSTANCES: &str = "\
-Three nodes of `steadfast dev`, profile `dist`, default configuration, every write synced to disk, \
+Three nodes of `steadfast dev`, default configuration, every write synced to disk, \
 assertions and digest on.
 Times are in ms. CPU, mutations, writes and syncs are per workflow, or per signal.";
 
@@ -128,7 +128,7 @@ pub(crate) fn run(quick: bool) -> Result<(), String> {
     let cluster = Cluster::start()?;
     let mut table = String::from(
         "| load | per second | start p50 / p99 ms | end to end p50 / p99 ms | server CPU ms | \
-         proxy CPU ms | mutations | sled writes per replica | fsyncs | memory MiB |\n\
+         proxy CPU ms | mutations | sled writes per replica | syncs of the log, all nodes | memory MiB |\n\
          |---|---|---|---|---|---|---|---|---|---|\n",
     );
     let mut starts = Vec::new();
@@ -148,7 +148,10 @@ pub(crate) fn run(quick: bool) -> Result<(), String> {
     let count = (SIGNALS.count / divisor).max(20).to_string();
     let report = cluster.measure(SIGNALS.to, &["--signals", &count])?;
     add_row(&mut table, SIGNALS.name, &report);
-    let text = format!("{}\n{CIRCUMSTANCES}\n\n{table}", document::machine());
+    let text = format!(
+        "{}\n{CIRCUMSTANCES}\n\n{table}",
+        document::setting(&cluster::program())
+    );
     say(&text);
     if quick {
         return Ok(());

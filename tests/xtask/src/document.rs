@@ -34,12 +34,29 @@ fn replaced(old: &str, command: &str, text: &str) -> Option<String> {
     ))
 }
 
-/// Describes commit, machine and file system, with a line for each.
-pub(crate) fn machine() -> String {
+/// Names a program by its own `--version`, and its profile by its folder. The commit stands in a
+/// comment, for those who repeat the measurement.
+fn build(program: &Path, version: &str) -> String {
+    let number = version.split_whitespace().nth(1).unwrap_or("unknown");
+    let folder = program
+        .parent()
+        .and_then(|folder| folder.file_name()?.to_str());
+    let profile = match folder {
+        Some("dist" | "packages") => "profile `dist`",
+        Some("release") => "profile `release`",
+        Some("debug") => "profile `dev`",
+        _ => "unknown profile",
+    };
+    format!("Steadfast {number}, {profile}. <!-- {version} -->")
+}
+
+/// Describes the measured program, the machine and the file system, with a line for each.
+pub(crate) fn setting(program: &Path) -> String {
     let first = |program: &str, args: &[&str]| {
         let text = run_in(&root(), program, args).unwrap_or_default();
         text.lines().next().unwrap_or("unknown").trim().to_string()
     };
+    let version = first(&program.to_string_lossy(), &["--version"]);
     let cpu_info = std::fs::read_to_string("/proc/cpuinfo").unwrap_or_default();
     let model = cpu_info
         .lines()
@@ -50,12 +67,7 @@ pub(crate) fn machine() -> String {
     let target = target.to_string_lossy();
     let mut text = String::new();
     // Writing to a string cannot fail.
-    writeln!(
-        text,
-        "Commit {}.",
-        first("git", &["rev-parse", "--short=12", "HEAD"])
-    )
-    .ok();
+    writeln!(text, "{}", build(program, &version)).ok();
     writeln!(
         text,
         "Machine: {model}, {cores} cores, Linux {}; the driver runs on it too.",
@@ -81,6 +93,51 @@ pub(crate) fn load_average() -> f64 {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use clap::Parser;
+    use std::path::PathBuf;
+
+    #[test]
+    fn a_table_names_the_program_that_was_measured() {
+        let named = |path| build(Path::new(path), "steadfast 0.1.0 (commit abc)");
+        assert_eq!(
+            named("dist/target/release/steadfast"),
+            "Steadfast 0.1.0, profile `release`. <!-- steadfast 0.1.0 (commit abc) -->"
+        );
+        assert!(named("old/steadfast").contains("unknown profile"));
+    }
+
+    /// The test `manual` runs or checks all other commands.
+    #[test]
+    fn each_documented_command_of_xtask_is_valid() {
+        let folders = ["", "docs", "jepsen", "examples"].map(|folder| root().join(folder));
+        let below = |folder: &PathBuf| {
+            let entries = std::fs::read_dir(folder).into_iter().flatten().flatten();
+            entries.map(|entry| entry.path()).collect::<Vec<_>>()
+        };
+        let mut pages: Vec<_> = folders
+            .iter()
+            .chain(&below(&folders[3]))
+            .flat_map(below)
+            .collect();
+        pages.retain(|page| page.extension().is_some_and(|ending| ending == "md"));
+        let (mut valid, mut wrong) = (0, Vec::new());
+        for page in pages {
+            let text = std::fs::read_to_string(&page).unwrap().replace("-->", "\n");
+            for rest in text.split("cargo xtask ").skip(1) {
+                let typed = rest
+                    .split(['`', '#', '\n'])
+                    .next()
+                    .unwrap()
+                    .replace("COMMAND", "test");
+                let words = std::iter::once("xtask").chain(typed.split_whitespace());
+                match crate::Xtask::try_parse_from(words) {
+                    Err(error) if error.use_stderr() => wrong.push(format!("{page:?}: {error}")),
+                    _ => valid += 1,
+                }
+            }
+        }
+        assert!(wrong.is_empty() && valid > 50, "{}", wrong.concat());
+    }
 
     #[test]
     fn the_text_around_the_table_stays() {

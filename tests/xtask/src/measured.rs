@@ -1,9 +1,12 @@
 //! `cargo xtask soak` and `cargo xtask adversity`: build a program of `jepsen`, run it, and put its
 //! figures into a document.
 
-use crate::program::{Arguments, NO_BUILD, RELEASE, build, cargo};
+use crate::program::{Arguments, NO_BUILD, OwnFlag, RELEASE, build, cargo};
 use crate::{document, say, target_dir};
 use std::path::PathBuf;
+
+const DIST: OwnFlag = ("--dist", "Use the build for packages, as the document does");
+const FLAGS: [OwnFlag; 3] = [NO_BUILD, RELEASE, DIST];
 
 /// A shorter soak shows too little for the document.
 const SOAK_WRITTEN_FROM_MINUTES: u64 = 30;
@@ -23,30 +26,28 @@ pub(crate) fn adversity(arguments: Arguments) -> Result<(), String> {
 
 /// Runs the program `name`, which leaves its figures as `NAME.md` in its folder.
 fn run(name: &str, mut arguments: Arguments, is_written: bool) -> Result<(), String> {
-    let (no_build, release) = (arguments.take_flag(NO_BUILD), arguments.take_flag(RELEASE));
+    let [no_build, release, dist] = FLAGS.map(|flag| arguments.take_flag(flag));
     if !no_build {
         build(&["steadfast", name])?;
     }
-    if arguments.explain(&[NO_BUILD, RELEASE], name)? {
+    if arguments.explain(&FLAGS, name)? {
         return Ok(());
     }
-    if release && !no_build {
-        cargo("build --release --locked -p steadfast")?;
-    }
-    let (profile, described) = match release {
-        true => ("release", "release build"),
-        false => (
-            "debug",
-            "development build (optimised little, assertions on)",
-        ),
+    let profile = match (dist, release) {
+        (true, _) => "dist",
+        (false, true) => "release",
+        (false, false) => "debug",
     };
+    if (dist || release) && !no_build {
+        cargo(&format!("build --profile {profile} --locked -p steadfast"))?;
+    }
     let binary = target_dir().join(profile).join("steadfast");
     arguments.set_default("--binary", binary.display().to_string());
     arguments.set_default("--out", target_dir().join(name).display().to_string());
     let figures = PathBuf::from(arguments.value("--out").unwrap_or_default());
     let figures = figures.join(format!("{name}.md"));
     let load_before = document::load_average();
-    let about = document::machine();
+    let about = document::setting(arguments.value("--binary").unwrap_or_default().as_ref());
     let mut command = arguments.command("debug", name);
     let status = command
         .status()
@@ -56,7 +57,7 @@ fn run(name: &str, mut arguments: Arguments, is_written: bool) -> Result<(), Str
     // The next run must not read the old figures.
     std::fs::remove_file(&figures).map_err(failed)?;
     let text = format!(
-        "{about}\nThree nodes, {described}.\nLoad average {load_before:.1} before and {:.1} \
+        "{about}\nLoad average {load_before:.1} before and {:.1} \
          after.\n\n{table}",
         document::load_average(),
     );

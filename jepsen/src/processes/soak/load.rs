@@ -51,18 +51,21 @@ pub(super) struct Counts {
     pub(super) completed: u64,
     pub(super) deleted: u64,
     pub(super) lost: u64,
-    /// Failed calls. They were retried if a retry can help.
-    pub(super) errors: u64,
-    pub(super) last_error: String,
+    /// Failed calls, by call and gRPC code. They were retried if a retry can help.
+    errors: BTreeMap<String, u64>,
     pub(super) last_lost: String,
 }
 
 impl Counts {
-    /// Returns the last error for the report, or an empty text if there was none.
-    pub(super) fn last_error(&self) -> String {
-        match self.errors {
-            0 => String::new(),
-            _ => format!(", the last: {}", self.last_error),
+    /// Returns a sentence with the number of failed calls of each kind.
+    pub(super) fn failed_calls(&self) -> String {
+        let kinds = self
+            .errors
+            .iter()
+            .map(|(kind, count)| format!("{count} × {kind}"));
+        match kinds.collect::<Vec<_>>().join(", ").as_str() {
+            "" => "No call failed.".to_owned(),
+            kinds => format!("Failed calls: {kinds}."),
         }
     }
 }
@@ -433,11 +436,8 @@ impl Shared {
 
     /// Counts a failed call and waits before the next one.
     async fn note(&self, what: &str, status: &Status) {
-        {
-            let mut counts = lock(&self.counts);
-            counts.errors += 1;
-            counts.last_error = format!("{what}: {:?}: {}", status.code(), status.message());
-        }
+        let kind = format!("{what} ({:?})", status.code());
+        *lock(&self.counts).errors.entry(kind).or_default() += 1;
         sleep(AGAIN).await;
     }
 }

@@ -200,8 +200,8 @@ fn second_half(half: &[Moment]) -> String {
     };
     for rule in &RULES {
         let rises = |node| format!("{:+.0}", judge::rise(&judge::series(half, node, rule.of)));
-        let what = format!("{} rises by {}", rule.what, rule.unit);
-        line(&what, &rises, &format!("{:.0}", rule.rise));
+        let what = format!("rise of {} {}", rule.what, rule.unit);
+        line(what.trim_end(), &rises, &format!("{:.0}", rule.rise));
     }
     let sled = |at: usize| {
         move |node| judge::sled_per_workflow(half, node).map_or(0.0, |counted| counted[at])
@@ -299,7 +299,7 @@ mod tests {
     fn the_table_tells_the_second_half() {
         let table = table(&moments());
         assert!(
-            table.contains("resident memory rises by MiB | +50 | 32"),
+            table.contains("rise of resident memory MiB | +50 | 32"),
             "{table}"
         );
         assert!(

@@ -19,17 +19,6 @@ pub(super) fn program() -> PathBuf {
     given.unwrap_or_else(|| target_dir().join("dist/steadfast"))
 }
 
-/// Returns the profile of the measured program, from its path.
-pub(super) fn profile() -> &'static str {
-    let program = program();
-    let has = |profile: &str| program.components().any(|part| part.as_os_str() == profile);
-    match () {
-        () if has("dist") => "dist",
-        () if has("release") => "release",
-        () => "development",
-    }
-}
-
 /// Builds the program that is measured, unless one is given.
 pub(super) fn build() -> Result<(), String> {
     if std::env::var_os("STEADFAST_BIN").is_some() {

@@ -3,7 +3,7 @@
 use super::To;
 use super::cluster::{self, Cluster};
 use super::sampled::Sample;
-use crate::{say, target_dir};
+use crate::{document, say, target_dir};
 use serde_json::Value;
 use std::fmt::Write as _;
 use std::time::{Duration, Instant};
@@ -73,7 +73,12 @@ pub(crate) fn run(workflows: u64) -> Result<(), String> {
     })?;
     let path = target_dir().join("endurance.csv");
     std::fs::write(&path, csv(&moments)).map_err(|error| format!("{}: {error}", path.display()))?;
-    say(&summary(&moments, &report));
+    let setting = document::setting(&cluster::program());
+    let text = format!("{setting}\n\n{}", summary(&moments, &report));
+    say(&text);
+    if workflows > SETTLED_AFTER_WORKFLOWS {
+        document::replace(super::DOCUMENT, "bench --endurance", &text)?;
+    }
     say(&format!("all samples: {}", path.display()));
     let wrong = judged(&moments, &report, workflows);
     if wrong.is_empty() {
@@ -172,7 +177,7 @@ fn summary(moments: &[Moment], report: &Value) -> String {
     let figure = |name: &str| report[name].as_f64().unwrap_or(0.0);
     writeln!(
         text,
-        "{:.0} workflows/s, end to end p50 {:.1} ms, p99 {:.1} ms, {} failed, {} errors",
+        "\n{:.0} workflows/s, end to end p50 {:.1} ms, p99 {:.1} ms, {} failed, {} errors",
         figure("per_second"),
         figure("end_to_end_p50"),
         figure("end_to_end_p99"),

@@ -19,7 +19,6 @@ const TARGET_P99_MS: u64 = 1_500;
 /// Kills leaders, and writes the distribution of the times.
 pub(crate) fn run(kills: u32) -> Result<(), String> {
     cluster::build()?;
-    let build = cluster::profile();
     let cluster = Cluster::start()?;
     let ended = AtomicBool::new(false);
     let load_before = document::load_average();
@@ -34,9 +33,9 @@ pub(crate) fn run(kills: u32) -> Result<(), String> {
     let mut all: Vec<u64> = all.filter_map(Value::as_u64).collect();
     all.sort_unstable();
     let text = format!(
-        "{}\nThree nodes of `steadfast dev`, {build} build, default configuration, every write \
+        "{}\nThree nodes of `steadfast dev`, default configuration, every write \
          synced to disk.\nLoad average {load_before:.1} before and {:.1} after.\n\n{}\n{load}",
-        document::machine(),
+        document::setting(&cluster::program()),
         document::load_average(),
         table(&all)
     );

@@ -16,11 +16,10 @@ pub(crate) fn run() -> Result<(), String> {
     let memory = report["rss_mib"].as_array().into_iter().flatten();
     let memory: Vec<String> = memory.map(ToString::to_string).collect();
     let mut text = format!(
-        "{}\nThree nodes of `steadfast dev`, {} build, with {EXECUTIONS} executions, {:.0} started a \
+        "{}\nThree nodes of `steadfast dev`, with {EXECUTIONS} executions, {:.0} started a \
          second. Memory: {} MiB. A page has up to 100 executions.\n\n\
          | filter | found | p50 ms | longest of 20 ms |\n|---|---|---|---|\n",
-        document::machine(),
-        cluster::profile(),
+        document::setting(&cluster::program()),
         report["started_per_second"].as_f64().unwrap_or_default(),
         memory.join(" + "),
     );

@@ -20,12 +20,11 @@ pub(crate) fn run() -> Result<(), String> {
         .map(ToString::to_string)
         .collect();
     let text = format!(
-        "{}\nThree nodes of `steadfast dev`, {} build, default configuration, every write synced to \
+        "{}\nThree nodes of `steadfast dev`, default configuration, every write synced to \
          disk.\n\n| schedules | created per second | due in the same second | half started after ms \
          | all started after ms | CPU ms | memory MiB |\n|---|---|---|---|---|---|---|\n\
          | {SCHEDULES} | {:.0} | {} | {} | {last} | {:.0} | {} |\n",
-        document::machine(),
-        cluster::profile(),
+        document::setting(&cluster::program()),
         report["created_per_second"].as_f64().unwrap_or_default(),
         report["due_together"],
         report["start_p50_ms"],

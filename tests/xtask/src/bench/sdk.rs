@@ -84,10 +84,10 @@ pub(crate) fn run() -> Result<(), String> {
         figures.push(measure(sdk, &address, &history)?);
     }
     let text = format!(
-        "{}\nOne worker process on a three-node `steadfast dev`, release builds, defaults; CPU and \
+        "{}\nOne worker process on a three-node `steadfast dev`, defaults; CPU and \
          memory are the worker process's, as the kernel counts them.\nLoad average {load_before:.1} \
          before and {:.1} after.\n\n{}",
-        document::machine(),
+        document::setting(&cluster::program()),
         document::load_average(),
         table(&figures)
     );

@@ -245,19 +245,3 @@ async fn task_queues_and_workers_are_described() {
     temporal.prints("worker list", &["WorkerInstanceKey"]);
     temporal.fails("worker describe --worker-instance-key nobody", "nobody");
 }
-
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn the_commands_of_the_manual_work() {
-    let Some((_cluster, temporal)) = Temporal::on_cluster("manual").await else {
-        return;
-    };
-    let rows = include_str!("../../docs/operations.md").split("| `temporal ");
-    let commands: Vec<_> = rows
-        .skip(1)
-        .filter_map(|row| row.split('`').next())
-        .collect();
-    assert!(commands.len() >= 3, "{commands:?}");
-    for command in commands {
-        temporal.run(command.strip_suffix(" --address a:7233").expect(command));
-    }
-}

@@ -25,7 +25,7 @@ fn files(below: &str, endings: &[&str]) -> Vec<(String, String)> {
             if path.is_dir() {
                 if !matches!(
                     name.as_str(),
-                    "target" | ".git" | "node_modules" | "__pycache__" | "steadfast-data"
+                    "target" | ".git" | "node_modules" | "venv" | "__pycache__" | "steadfast-data"
                 ) {
                     folders.push(path);
                 }

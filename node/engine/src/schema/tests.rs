@@ -26,7 +26,7 @@ fn temporal_s_messages_change_only_with_a_new_engine_version() {
     assert_eq!(
         found.collect::<Vec<_>>(),
         RECORDED,
-        "docs/compatibility.md says how to take other messages"
+        "CONTRIBUTING.md says how to take other messages"
     );
     assert!(SCHEMAS.is_sorted_by(|(one, _), (next, _)| one < next));
     assert!(SCHEMAS.iter().all(|(since, _)| *since <= ENGINE_VERSION));

@@ -108,12 +108,12 @@ async fn run_steps(core: &Core, office: &Office, job: &RunRef) -> Result<bool, R
     if stored.progress().total.is_none() {
         steps.count(&stored).await?;
     }
+    let mut last_round = None;
     while let Some(stored) = find_open(core, job)? {
         if core.is_disk_low() && fills_disk(&stored) {
             sleep(RECHECK).await;
             continue;
         }
-        let began = Instant::now();
         let rate = rate(core, &stored);
         let at_once = (rate / ROUNDS_PER_SECOND).ceil().clamp(1.0, OPERATIONS_MAX);
         #[expect(
@@ -122,7 +122,7 @@ async fn run_steps(core: &Core, office: &Office, job: &RunRef) -> Result<bool, R
             reason = "it is a small number"
         )]
         let at_once = at_once as usize;
-        let found;
+        let mut found;
         (targets, found) = search(core, &stored, targets, at_once).await?;
         if found.is_empty() {
             if targets.is_at_end() {
@@ -131,12 +131,18 @@ async fn run_steps(core: &Core, office: &Office, job: &RunRef) -> Result<bool, R
             }
             continue;
         }
+        // The search comes before the wait, so that a job ends right after its last operation.
+        if let Some((began, operations)) = last_round {
+            keep_rate(core, job, began, operations).await?;
+        }
         let operations = f64::from(u32::try_from(found.len()).unwrap_or(u32::MAX));
+        last_round = Some((Instant::now(), operations));
+        for target in &mut found {
+            // Engine version 2 does not do this when it applies the step.
+            batch::follow_chain(&core.view(), stored.job(), target)?;
+        }
         if !steps.operate(&stored, found).await {
             return Ok(false);
-        }
-        if !targets.is_at_end() {
-            keep_rate(core, job, began, operations).await?;
         }
     }
     Ok(true)

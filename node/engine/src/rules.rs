@@ -102,6 +102,18 @@ rules! {
         "A schedule refuses a trigger, a backfill or an update that would lose actions.";
     SchedulesWaitForRoom 3
         "Backfills and catching up wait while the disk is nearly full.";
+    JitterSurvivesChanges 3
+        "A scheduled action that waits for its jitter survives an update and a short pause.";
+    OnlyTrackedEnds 3
+        "Only workflows that a schedule waits for change its state. Each success clears the last failure.";
+    ClearedScheduleAttributes 3
+        "An update of a schedule can clear a predefined search attribute.";
+    ActionsKeepTheirPlace 3
+        "A trigger is due at the time that it names. Actions that replace a running workflow wait in order.";
+    BatchesFollowChains 3
+        "A batch termination or cancellation reaches the later runs of a workflow.";
+    ListsRefuseStrings 3
+        "A search attribute of type KeywordList refuses a plain string.";
     CronLength 3
         "The cron schedule of a child workflow has a length limit.";
 }

@@ -213,20 +213,29 @@ impl<'set, 'tables> OpenSchedule<'set, 'tables> {
     /// # Errors
     /// Refused when another spec would lose times that are due.
     pub(crate) fn redefine(&mut self, definition: Definition) -> Result<(), Stop> {
-        let is_behind = self.progress.conflict_token > 0 && {
-            let times = self.times()?;
-            self.take_due_times(&times).is_some() && self.has_due_time(&times)
-        };
-        let keeps_times =
-            self.set.follows(Rule::SchedulesRefuseAtLimits) && !definition.state.paused;
-        if !(is_behind && keeps_times) {
-            self.progress.taken_until = self.set.now;
-        } else if definition.spec != self.schedule.spec {
+        let is_update = self.progress.conflict_token > 0;
+        let old = is_update.then(|| self.times()).transpose()?;
+        let is_behind = old
+            .as_ref()
+            .is_some_and(|old| self.take_due_times(old).is_some() && self.has_due_time(old));
+        let keeps_times = is_behind
+            && self.set.follows(Rule::SchedulesRefuseAtLimits)
+            && !definition.state.paused;
+        if keeps_times && definition.spec != self.schedule.spec {
             let text = "the schedule is catching up; change its spec later, or pause it to skip \
                         the missed times";
             return Err(busy(text.to_owned()).into());
         }
         self.schedule.spec = definition.spec;
+        let taken_until = self.progress.taken_until;
+        self.progress.taken_until = match old {
+            Some(_) if keeps_times => taken_until,
+            Some(old) if self.set.follows(Rule::JitterSurvivesChanges) => {
+                let new = self.times()?;
+                new.take_over(&old, taken_until, self.last_active_at(), self.set)
+            }
+            Some(_) | None => self.set.now,
+        };
         self.schedule.action = definition.action;
         self.schedule.policies = definition.policies;
         self.progress.state = definition.state;

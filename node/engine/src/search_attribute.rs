@@ -3,7 +3,8 @@
 use crate::proto::Proto;
 use crate::read::visibility::{PREDEFINED_ATTRIBUTES, SYSTEM_ATTRIBUTES, parse_time};
 use crate::reply::Refusal;
-use crate::tables::Namespace;
+use crate::rules::Rule;
+use crate::tables::{Meta, Namespace};
 use serde_json::Value;
 use std::collections::BTreeMap;
 use steadfast_proto::temporal::common::v1::{Payload, SearchAttributes};
@@ -30,6 +31,7 @@ pub(crate) enum SearchAttributeError {
 /// Checks attributes and adds the `type` metadata to each value, as Temporal writes them into
 /// events. Values that remove their attribute (see [`removes_attribute`]) stay in the result.
 pub(crate) fn normalise(
+    meta: &Meta,
     namespace: &Namespace,
     fields: &BTreeMap<String, Payload>,
 ) -> Result<BTreeMap<String, Payload>, SearchAttributeError> {
@@ -43,12 +45,9 @@ pub(crate) fn normalise(
     let mut typed = BTreeMap::new();
     for (name, payload) in fields {
         let value_type = type_of(namespace, name).map_err(SearchAttributeError::Invalid)?;
-        check_value(name, value_type, payload).map_err(SearchAttributeError::Invalid)?;
+        check_value(meta, name, value_type, payload).map_err(SearchAttributeError::Invalid)?;
         let mut payload = payload.clone();
-        let type_name = format!("{value_type:?}");
-        payload
-            .metadata
-            .insert("type".to_owned(), type_name.into_bytes().into());
+        set_type(&mut payload, value_type);
         typed.insert(name.clone(), payload);
     }
     check_sizes(fields).map_err(SearchAttributeError::TooLarge)?;
@@ -57,10 +56,11 @@ pub(crate) fn normalise(
 
 /// As [`normalise`], but for a new run: leaves out values that remove their attribute.
 pub(crate) fn normalise_for_new_run(
+    meta: &Meta,
     namespace: &Namespace,
     fields: &BTreeMap<String, Payload>,
 ) -> Result<BTreeMap<String, Payload>, SearchAttributeError> {
-    let mut typed = normalise(namespace, fields)?;
+    let mut typed = normalise(meta, namespace, fields)?;
     typed.retain(|_, payload| !removes_attribute(payload));
     Ok(typed)
 }
@@ -70,18 +70,60 @@ pub(crate) fn normalise_for_new_run(
 /// # Errors
 /// INVALID_ARGUMENT with Temporal's text.
 pub(crate) fn stored(
+    meta: &Meta,
     namespace: &Namespace,
     given: Option<&SearchAttributes>,
 ) -> Result<BTreeMap<String, Proto<Payload>>, Refusal> {
     let Some(given) = given else {
         return Ok(BTreeMap::new());
     };
-    let typed = normalise_for_new_run(namespace, &given.indexed_fields)
+    let typed = normalise_for_new_run(meta, namespace, &given.indexed_fields)
         .map_err(|error| Refusal::InvalidArgument(error.to_string()))?;
     let typed = typed.into_iter();
     Ok(typed
         .map(|(name, payload)| (name, Proto(payload)))
         .collect())
+}
+
+/// Prepares attributes that were stored as a client sent them for a description: leaves out the
+/// cleared ones and adds the types, without which SDKs hide a value.
+pub(crate) fn describe(namespace: &Namespace, fields: &mut BTreeMap<String, Payload>) {
+    fields.retain(|_, payload| !removes_attribute(payload));
+    for (name, payload) in fields {
+        wrap_plain_string(namespace, name, payload);
+        // The namespace may have lost the attribute since.
+        if let Ok(value_type) = type_of(namespace, name) {
+            set_type(payload, value_type);
+        }
+    }
+}
+
+/// Makes a list of a plain string in a KeywordList. Older rules stored such values, and they must
+/// not stop the runs that inherit them.
+pub(crate) fn wrap_plain_string(namespace: &Namespace, name: &str, payload: &mut Payload) {
+    if payload.data.trim_ascii_start().starts_with(b"\"")
+        && type_of(namespace, name) == Ok(IndexedValueType::KeywordList)
+    {
+        payload.data = [b"[", &payload.data[..], b"]"].concat().into();
+    }
+}
+
+/// Applies [`wrap_plain_string`] to the attributes of a start that was accepted earlier.
+pub(crate) fn wrap_plain_strings(
+    meta: &Meta,
+    namespace: &Namespace,
+    stored: &mut SearchAttributes,
+) {
+    if meta.follows(Rule::ListsRefuseStrings) {
+        for (name, payload) in &mut stored.indexed_fields {
+            wrap_plain_string(namespace, name, payload);
+        }
+    }
+}
+
+fn set_type(payload: &mut Payload, value_type: IndexedValueType) {
+    let name = format!("{value_type:?}");
+    payload.metadata.insert("type".to_owned(), name.into());
 }
 
 /// Returns whether a value removes its attribute. Null and an empty list do.
@@ -121,7 +163,12 @@ fn type_of(namespace: &Namespace, name: &str) -> Result<IndexedValueType, String
         })
 }
 
-fn check_value(name: &str, value_type: IndexedValueType, payload: &Payload) -> Result<(), String> {
+fn check_value(
+    meta: &Meta,
+    name: &str,
+    value_type: IndexedValueType,
+    payload: &Payload,
+) -> Result<(), String> {
     let invalid = |shown: String| {
         Err(format!(
             "invalid value for search attribute {name} of type {value_type:?}: {shown}"
@@ -149,6 +196,9 @@ fn check_value(name: &str, value_type: IndexedValueType, payload: &Payload) -> R
         Value::Array(values) => {
             values.len() <= 1 && values.iter().all(|value| fits_scalar(value, value_type))
         }
+        Value::String(_) if value_type == IndexedValueType::KeywordList => {
+            !meta.follows(Rule::ListsRefuseStrings)
+        }
         scalar => fits_scalar(scalar, value_type),
     };
     if fits {
@@ -160,10 +210,7 @@ fn check_value(name: &str, value_type: IndexedValueType, payload: &Payload) -> R
 
 fn fits_scalar(value: &Value, value_type: IndexedValueType) -> bool {
     match (value_type, value) {
-        (
-            IndexedValueType::Text | IndexedValueType::Keyword | IndexedValueType::KeywordList,
-            Value::String(_),
-        )
+        (IndexedValueType::Text | IndexedValueType::Keyword, Value::String(_))
         | (IndexedValueType::Bool, Value::Bool(_))
         | (IndexedValueType::Double, Value::Number(_)) => true,
         (IndexedValueType::Int, Value::Number(number)) => number.is_i64(),
@@ -271,6 +318,13 @@ mod tests {
         namespace
     }
 
+    fn meta(engine_version: u32) -> Meta {
+        Meta {
+            engine_version,
+            ..Meta::default()
+        }
+    }
+
     fn one(name: &str, json: &str) -> BTreeMap<String, Payload> {
         let mut payload = Payload {
             data: json.to_owned().into(),
@@ -283,7 +337,7 @@ mod tests {
     }
 
     fn text(name: &str, json: &str) -> String {
-        match normalise(&namespace(), &one(name, json)) {
+        match normalise(&meta(3), &namespace(), &one(name, json)) {
             Ok(typed) => String::from_utf8_lossy(&typed[name].metadata["type"]).into_owned(),
             Err(error) => error.to_string(),
         }
@@ -294,7 +348,7 @@ mod tests {
         assert_eq!(text("Count", "5"), "Int");
         assert_eq!(text("Count", "[5]"), "Int");
         assert_eq!(text("Count", "null"), "Int");
-        assert_eq!(text("Tags", "\"a\""), "KeywordList");
+        assert_eq!(text("Tags", "[\"a\"]"), "KeywordList");
         let invalid = "invalid value for search attribute Count of type Int: ";
         assert_eq!(text("Count", "[5,6]"), format!("{invalid}[5 6]"));
         assert_eq!(text("Count", "{\"a\":1}"), format!("{invalid}map[a:1]"));
@@ -306,6 +360,13 @@ mod tests {
             text("Other", "1"),
             "Namespace shop has no mapping defined for search attribute Other"
         );
+    }
+
+    #[test]
+    fn a_list_refuses_a_plain_string_from_version_3_on() {
+        assert!(normalise(&meta(2), &namespace(), &one("Tags", "\"a\"")).is_ok());
+        let refused = "invalid value for search attribute Tags of type KeywordList: a";
+        assert_eq!(text("Tags", "\"a\""), refused);
     }
 
     #[test]
@@ -328,7 +389,7 @@ mod tests {
     fn null_and_empty_lists_unset() {
         for json in ["null", "[]"] {
             assert!(
-                normalise_for_new_run(&namespace(), &one("Tags", json))
+                normalise_for_new_run(&meta(3), &namespace(), &one("Tags", json))
                     .unwrap()
                     .is_empty()
             );

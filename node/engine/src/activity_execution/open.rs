@@ -33,6 +33,7 @@ impl<'request> Opening<'request> {
     /// # Errors
     /// INVALID_ARGUMENT with Temporal's text.
     pub(crate) fn new(
+        set: &WriteSet<'_>,
         namespace: &Namespace,
         request: &'request StartActivityExecutionRequest,
     ) -> Result<Self, Refusal> {
@@ -51,7 +52,7 @@ impl<'request> Opening<'request> {
             .derive(Span::ZERO, &request.activity_id, name)
             .map_err(invalid)?;
         let search_attributes =
-            search_attribute::stored(namespace, request.search_attributes.as_ref())?;
+            search_attribute::stored(&set.meta, namespace, request.search_attributes.as_ref())?;
         let queue = request.task_queue.clone().unwrap_or_default();
         let scheduled = ActivityTaskScheduledEventAttributes {
             activity_id: request.activity_id.clone(),

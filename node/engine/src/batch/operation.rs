@@ -8,7 +8,8 @@ use crate::mutation::{
 };
 use crate::read;
 use crate::reply::{Fault, Refusal, Reply, Stop};
-use crate::tables::{BatchJob, WriteSet};
+use crate::rules::Rule;
+use crate::tables::{BatchJob, Record, WriteSet, keys};
 use crate::time::Span;
 use steadfast_planted::{Bug, planted};
 use steadfast_proto::temporal::batch::v1 as batch;
@@ -29,7 +30,7 @@ pub(crate) fn operate(
         Err(stop) => Err(stop),
     };
     match applied {
-        Ok(_) => Ok(true),
+        Ok(_) => cancel_chain(set, job, target).map(|()| true),
         Err(Stop::Faulted(fault)) => Err(fault),
         Err(Stop::RefusedWithChanges(_)) => Ok(false),
         Err(Stop::Refused(refusal)) => {
@@ -37,6 +38,20 @@ pub(crate) fn operate(
             Ok(matches!(refusal, Refusal::NotFound(_)))
         }
     }
+}
+
+/// Extends a job's request to cancel a run to the later runs of its chain.
+fn cancel_chain(set: &mut WriteSet<'_>, job: &BatchJob, target: &BatchTarget) -> Result<(), Fault> {
+    if let Some(Operation::CancellationOperation(operation)) = &job.request.operation
+        && set.follows(Rule::BatchesFollowChains)
+        && let Ok(run) = read::resolve(&*set, job.run.namespace, &target.id, &target.run_id)?
+        && run.close.is_none()
+    {
+        let mut run = Box::new((*run).clone());
+        run.added.chain_canceled_by = Some(or_server(operation.identity.clone()));
+        set.put(keys::run_key(&run.run), Record::Run(run));
+    }
+    Ok(())
 }
 
 /// One operation on one execution, as if a caller had asked for it.

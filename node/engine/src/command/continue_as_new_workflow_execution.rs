@@ -31,7 +31,7 @@ pub(super) fn apply(
     super::check_nothing_unhandled(completion)?;
     fill_missing_fields(execution, &mut attributes);
     let policy = check(execution, &attributes)?;
-    let search_attributes = typed_search_attributes(completion, &attributes)?;
+    let search_attributes = typed_search_attributes(execution, completion, &attributes)?;
     let search_attributes = execution.set.search_attributes_for_event(search_attributes);
     attributes.memo = execution.set.memo_for_event(attributes.memo);
     let initiator = match ContinueAsNewInitiator::try_from(attributes.initiator) {
@@ -216,6 +216,7 @@ fn check(
 }
 
 fn typed_search_attributes(
+    execution: &Execution<'_, '_>,
     completion: &Completion<'_>,
     attributes: &ContinueAsNewWorkflowExecutionCommandAttributes,
 ) -> Result<Option<SearchAttributes>, CommandError> {
@@ -223,7 +224,15 @@ fn typed_search_attributes(
         return Ok(None);
     };
     let cause = Cause::BadSearchAttributes;
-    match search_attribute::normalise_for_new_run(completion.namespace, &given.indexed_fields) {
+    let (meta, mut fields) = (&execution.set.meta, given.indexed_fields.clone());
+    for (name, payload) in &mut fields {
+        let own = execution.run.search_attributes.get(name);
+        if meta.follows(Rule::ListsRefuseStrings) && own.is_some_and(|own| own.data == payload.data)
+        {
+            search_attribute::wrap_plain_string(completion.namespace, name, payload);
+        }
+    }
+    match search_attribute::normalise_for_new_run(meta, completion.namespace, &fields) {
         Ok(indexed_fields) => Ok(Some(SearchAttributes { indexed_fields })),
         Err(SearchAttributeError::TooLarge(text)) => Err(CommandError::too_large(cause, text)),
         Err(SearchAttributeError::Invalid(text)) if text.starts_with("invalid value") => {

@@ -35,7 +35,7 @@ pub(super) fn apply(
 ) -> Result<(), CommandError> {
     let namespace = target_namespace(execution, completion, &attributes.namespace, CAUSE)?;
     let retry_policy = check(execution, &namespace, &attributes)?;
-    let search_attributes = typed_search_attributes(&namespace, &attributes)?;
+    let search_attributes = typed_search_attributes(execution, &namespace, &attributes)?;
     let search_attributes = execution.set.search_attributes_for_event(search_attributes);
     check_sizes(execution, &attributes)?;
     let (pending, pending_max) = (
@@ -252,6 +252,7 @@ fn check_sizes(
 }
 
 fn typed_search_attributes(
+    execution: &Execution<'_, '_>,
     namespace: &Namespace,
     attributes: &StartChildWorkflowExecutionCommandAttributes,
 ) -> Result<Option<SearchAttributes>, CommandError> {
@@ -259,7 +260,11 @@ fn typed_search_attributes(
         return Ok(None);
     };
     let cause = Cause::BadSearchAttributes;
-    match search_attribute::normalise_for_new_run(namespace, &given.indexed_fields) {
+    match search_attribute::normalise_for_new_run(
+        &execution.set.meta,
+        namespace,
+        &given.indexed_fields,
+    ) {
         Ok(indexed_fields) => Ok(Some(SearchAttributes { indexed_fields })),
         Err(SearchAttributeError::TooLarge(text)) => Err(CommandError::too_large(cause, text)),
         Err(SearchAttributeError::Invalid(text)) if text.starts_with("invalid value") => {

@@ -27,7 +27,8 @@ pub(super) fn apply(
         let text = "IndexedFields is not set on UpsertWorkflowSearchAttributesCommand.";
         return Err(CommandError::bad(cause, text));
     }
-    let typed = match search_attribute::normalise(completion.namespace, &given.indexed_fields) {
+    let (meta, namespace) = (&execution.set.meta, completion.namespace);
+    let typed = match search_attribute::normalise(meta, namespace, &given.indexed_fields) {
         Ok(typed) => typed,
         Err(SearchAttributeError::Invalid(text)) => return Err(CommandError::bad(cause, text)),
         Err(SearchAttributeError::TooLarge(text)) => {

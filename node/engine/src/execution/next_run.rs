@@ -3,7 +3,7 @@
 use super::open::new_run_id;
 use super::{Execution, Opening, child};
 use crate::cron::Cron;
-use crate::event::Attributes;
+use crate::event::{Attributes, NewEvent};
 use crate::id::{RunRef, run_number};
 use crate::read::history::decode_events;
 use crate::reply::Fault;
@@ -13,21 +13,38 @@ use crate::time::{Span, Timestamp};
 use steadfast_proto::temporal::common::v1::Payloads;
 use steadfast_proto::temporal::enums::v1::{ContinueAsNewInitiator, RetryState};
 use steadfast_proto::temporal::failure::v1::Failure;
-use steadfast_proto::temporal::history::v1::WorkflowExecutionStartedEventAttributes;
+use steadfast_proto::temporal::history::v1::{
+    WorkflowExecutionCancelRequestedEventAttributes, WorkflowExecutionStartedEventAttributes,
+};
 
 /// A run that is opened once its predecessor has been written.
 #[derive(Debug)]
-pub struct NextRun(Opening);
+pub struct NextRun {
+    opening: Opening,
+    /// The identity that has cancelled the whole chain.
+    canceled_by: Option<String>,
+}
 
 impl NextRun {
     #[must_use]
     pub fn run_id(&self) -> &str {
-        &self.0.run_id
+        &self.opening.run_id
     }
 
     /// Opens the run, with its first workflow task when there is no back-off.
     pub fn open(self, set: &mut WriteSet<'_>) -> Result<(), Fault> {
-        let mut execution = Execution::open(set, self.0);
+        let mut execution = Execution::open(set, self.opening);
+        if let Some(identity) = self.canceled_by {
+            // The back-off stays, so that a workflow which ignores the request does not spin.
+            execution.run.cancel_requested = true;
+            execution.run.added.chain_canceled_by = Some(identity.clone());
+            let attributes = WorkflowExecutionCancelRequestedEventAttributes {
+                identity,
+                ..Default::default()
+            };
+            let event = Attributes::WorkflowExecutionCancelRequestedEventAttributes(attributes);
+            execution.add_event(NewEvent::from(event));
+        }
         execution.schedule_workflow_task()?;
         execution.finish()
     }
@@ -100,6 +117,7 @@ impl Execution<'_, '_> {
             .map(|result| result.0.clone());
         let state = match self.run.retry.as_ref() {
             None => RetryState::RetryPolicyNotSet,
+            Some(_) if self.run.added.chain_canceled_by.is_some() => RetryState::CancelRequested,
             Some(retry) => {
                 let (now, attempt) = (self.set.now, retry.attempt);
                 match retry::next_backoff(&retry.policy, attempt, Some(&failure), now, expires_at) {
@@ -130,7 +148,7 @@ impl Execution<'_, '_> {
         failure: Option<Failure>,
         last_completion_result: Option<Payloads>,
     ) -> Result<Option<NextRun>, Fault> {
-        if self.run.cron_schedule.is_empty() {
+        if self.run.cron_schedule.is_empty() || self.run.added.chain_canceled_by.is_some() {
             return Ok(None);
         }
         let times = self.run.times;
@@ -204,7 +222,7 @@ impl Execution<'_, '_> {
         // A second start of the workflow gets an error that contains this request id.
         let request_id = crate::id::uuid_text(&self.set.draw());
         let (user_metadata, links) = (None, self.run.added.links.clone());
-        Ok(NextRun(Opening {
+        let opening = Opening {
             run,
             run_id,
             request_id,
@@ -213,7 +231,12 @@ impl Execution<'_, '_> {
             links,
             parent: self.run.parent.clone(),
             schedule: self.run.added.schedule.clone(),
-        }))
+        };
+        let canceled_by = self.run.added.chain_canceled_by.clone();
+        Ok(NextRun {
+            opening,
+            canceled_by,
+        })
     }
 
     /// Extends a back-off so that two runs of one workflow id start at least the configured interval

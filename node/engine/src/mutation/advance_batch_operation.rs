@@ -8,9 +8,10 @@ use super::target::{find_run, next_queue};
 use super::{BatchStep, BatchTarget};
 use crate::batch;
 use crate::id::{ExecutionKind, QueueKey, RunRef};
-use crate::read::batch::{StoredBatchJob, find, kind_of};
+use crate::read::batch::{StoredBatchJob, find, follow_chain, kind_of};
 use crate::read::namespace;
 use crate::reply::{Fault, Refusal, Reply, Stop};
+use crate::rules::Rule;
 use crate::tables::{Record, Tables, WriteSet, keys};
 use steadfast_proto::temporal::enums::v1::BatchOperationState;
 
@@ -42,7 +43,8 @@ impl Handler for AdvanceBatchOperation<'_> {
             BatchStep::Count(total) => progress.total = Some(*total),
             BatchStep::Operate(target) => {
                 progress.last_row.clone_from(&target.row);
-                if batch::operate(set, stored.job(), target)? {
+                let target = current_target(&*set, &stored, target)?;
+                if batch::operate(set, stored.job(), &target)? {
                     progress.completed += 1;
                 } else {
                     progress.failed += 1;
@@ -102,6 +104,7 @@ impl AdvanceBatchOperation<'_> {
         let namespace = namespace::by_number(tables, self.job.namespace)?;
         match (kind_of(stored.job().request.operation.as_ref()), namespace) {
             (ExecutionKind::Workflow, Some(namespace)) => {
+                let target = current_target(tables, &stored, target)?;
                 find_run(tables, &namespace.name, &target.id, &target.run_id)
             }
             (
@@ -113,4 +116,17 @@ impl AdvanceBatchOperation<'_> {
             ) => Ok(None),
         }
     }
+}
+
+/// Returns the run to operate on. The workflow may have gone on since the proposal.
+fn current_target(
+    tables: &dyn Tables,
+    stored: &StoredBatchJob,
+    target: &BatchTarget,
+) -> Result<BatchTarget, Fault> {
+    let mut target = target.clone();
+    if namespace::meta(tables)?.follows(Rule::BatchesFollowChains) {
+        follow_chain(tables, stored.job(), &mut target)?;
+    }
+    Ok(target)
 }

@@ -146,6 +146,9 @@ impl NewRun {
             links: Vec::new(),
             eager: false,
         };
+        if let Some(stored) = &mut started.search_attributes {
+            search_attribute::wrap_plain_strings(&set.meta, namespace, stored);
+        }
         let mut new_run = Self::new(set, namespace, request, started)?;
         new_run.opening.parent = Some(parent);
         Ok(new_run)
@@ -176,8 +179,9 @@ impl NewRun {
             && !given.indexed_fields.is_empty()
         {
             let fields = &given.indexed_fields;
-            let indexed_fields = search_attribute::normalise_for_new_run(namespace, fields)
-                .map_err(|error| Refusal::InvalidArgument(error.to_string()))?;
+            let indexed_fields =
+                search_attribute::normalise_for_new_run(&set.meta, namespace, fields)
+                    .map_err(|error| Refusal::InvalidArgument(error.to_string()))?;
             started.search_attributes = Some(SearchAttributes { indexed_fields });
         }
         let mut backoff = request.start_delay;

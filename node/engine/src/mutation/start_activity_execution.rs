@@ -23,7 +23,7 @@ impl Handler for StartActivityExecution<'_> {
         let Self(request) = *self;
         let namespace = namespace_of(set, &request.namespace)?;
         require_registered(&namespace)?;
-        let opening = Opening::new(&namespace, request)?;
+        let opening = Opening::new(set, &namespace, request)?;
         let newest = newest_activity_run(&*set, namespace.number, &request.activity_id)?;
         if let Some(run) = newest
             && uses_existing(&run, request)?

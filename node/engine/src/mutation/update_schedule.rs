@@ -7,6 +7,7 @@ use super::patch_schedule::{find_queue, find_schedule};
 use crate::execution::namespace_of;
 use crate::id::{QueueKey, RunRef};
 use crate::reply::{Fault, Reply, Stop};
+use crate::rules::Rule;
 use crate::schedule::{Definition, OpenSchedule};
 use crate::search_attribute;
 use crate::tables::{Tables, WriteSet};
@@ -24,7 +25,7 @@ impl Handler for UpdateSchedule<'_> {
         let definition = Definition::new(set, &namespace, request.schedule.as_ref())?;
         check_memo(set, request.memo.as_ref())?;
         let search_attributes =
-            search_attribute::stored(&namespace, request.search_attributes.as_ref())?;
+            search_attribute::stored(&set.meta, &namespace, request.search_attributes.as_ref())?;
         let mut schedule = OpenSchedule::find(set, &request.namespace, &request.schedule_id)?;
         let expected = read_conflict_token(&request.conflict_token);
         let is_outdated = expected.is_some_and(|token| token != schedule.progress.conflict_token);
@@ -37,10 +38,13 @@ impl Handler for UpdateSchedule<'_> {
         if request.memo.is_some() {
             stored.memo = stored_memo(request.memo.as_ref());
         }
-        if request.search_attributes.is_some() {
+        if let Some(given) = &request.search_attributes {
             let custom = &namespace.search_attributes;
             let kept = &mut stored.search_attributes;
             kept.retain(|name, _| !custom.contains_key(name));
+            if schedule.set.follows(Rule::ClearedScheduleAttributes) {
+                kept.retain(|name, _| !given.indexed_fields.contains_key(name));
+            }
             kept.extend(search_attributes);
         }
         schedule.advance()?;

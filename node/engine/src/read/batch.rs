@@ -1,7 +1,9 @@
 //! Batch jobs, as their callers see them.
 
+mod chain;
 mod targets;
 
+pub use chain::follow_chain;
 pub use targets::Targets;
 
 use crate::id::{ExecutionKind, NamespaceNumber, RunRef};

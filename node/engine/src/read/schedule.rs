@@ -8,6 +8,7 @@ use crate::read::{namespace, target};
 use crate::reply::{Fault, Refusal};
 use crate::schedule::Times;
 use crate::schedule::spec::Search;
+use crate::search_attribute;
 use crate::tables::keys::{run_key, schedule_progress_key};
 use crate::tables::{
     Due, DueKind, RecentAction, Record, Schedule, ScheduleProgress, ScheduledWorkflow, Tables,
@@ -169,9 +170,16 @@ pub fn due_item(record: &Record) -> Option<&Due> {
     advances.then_some(due)
 }
 
+fn namespace_of(
+    tables: &dyn Tables,
+    schedule: &Schedule,
+) -> Result<namespace::StoredNamespace, Fault> {
+    namespace::by_number(tables, schedule.run.namespace)?
+        .ok_or_else(|| Fault::Decode("a schedule's namespace is gone".to_owned()))
+}
+
 fn times(tables: &dyn Tables, schedule: &Schedule) -> Result<Times, Fault> {
-    let namespace = namespace::by_number(tables, schedule.run.namespace)?
-        .ok_or_else(|| Fault::Decode("a schedule's namespace is gone".to_owned()))?;
+    let namespace = namespace_of(tables, schedule)?;
     let zone_data = ZoneData::of(&namespace::meta(tables)?);
     Ok(Times::new(schedule, &namespace, zone_data))
 }
@@ -193,6 +201,8 @@ fn future_times(
         limit
     };
     let mut search = MatchingTimes::new(tables, stored, now, Timestamp(i64::MAX))?;
+    let taken_until = stored.progress().taken_until;
+    search.after = search.times.skip_past(taken_until, now, budget);
     for count in 0..limit {
         search.advance(budget);
         if search.found.len() == count {
@@ -264,8 +274,13 @@ pub fn describe(
     now: Timestamp,
 ) -> Result<DescribeScheduleResponse, Fault> {
     let (schedule, progress) = (stored.schedule(), stored.progress());
-    let action = schedule.action.as_ref().map(|action| ScheduleAction {
-        action: Some(Action::StartWorkflow(action.0.clone())),
+    let namespace = namespace_of(tables, schedule)?;
+    let action = schedule.action.clone().map(|Proto(mut action)| {
+        if let Some(attributes) = &mut action.search_attributes {
+            search_attribute::describe(&namespace, &mut attributes.indexed_fields);
+        }
+        let action = Some(Action::StartWorkflow(action));
+        ScheduleAction { action }
     });
     let buffer_size = i64::try_from(progress.buffer.len()).unwrap_or(i64::MAX);
     let budget = Budget::new(FUTURE_STEPS);
@@ -291,7 +306,7 @@ pub fn describe(
         }),
         info: Some(info),
         memo: Some(memo(schedule)),
-        search_attributes: Some(search_attributes(schedule)),
+        search_attributes: search_attributes(schedule),
         conflict_token: conflict_token(progress.conflict_token),
     })
 }
@@ -325,7 +340,7 @@ pub fn list_entry(
     Ok(wire::ScheduleListEntry {
         schedule_id: schedule.run.id.clone(),
         memo: Some(memo(schedule)),
-        search_attributes: Some(search_attributes(schedule)),
+        search_attributes: search_attributes(schedule),
         info: Some(info),
     })
 }
@@ -359,8 +374,8 @@ fn memo(schedule: &Schedule) -> Memo {
     }
 }
 
-fn search_attributes(schedule: &Schedule) -> SearchAttributes {
+fn search_attributes(schedule: &Schedule) -> Option<SearchAttributes> {
     let mut indexed_fields = plain(&schedule.search_attributes);
     crate::quarantine::describe(&schedule.quarantined, &mut indexed_fields);
-    SearchAttributes { indexed_fields }
+    (!indexed_fields.is_empty()).then_some(SearchAttributes { indexed_fields })
 }

@@ -1,14 +1,17 @@
 //! The lists of executions: their rows in order, and the filters for them.
 
 mod attribute;
+mod closed;
 mod expression;
 mod lexer;
+mod literal;
 mod parser;
 mod range;
 mod scan;
 mod schedules;
 mod search;
 mod selection;
+mod text;
 mod totals;
 mod value;
 mod workers;

@@ -47,7 +47,7 @@ impl Definition {
         let given = given.cloned().unwrap_or_default();
         let spec = checked_spec(set, &given.spec.unwrap_or_default())?;
         let action = match given.action.and_then(|action| action.action) {
-            Some(Action::StartWorkflow(action)) => Some(checked_action(namespace, action)?),
+            Some(Action::StartWorkflow(action)) => Some(checked_action(set, namespace, action)?),
             None => None,
         };
         Ok(Self {
@@ -96,11 +96,12 @@ fn invalid(problem: impl std::fmt::Display) -> Refusal {
 }
 
 fn checked_action(
+    set: &WriteSet<'_>,
     namespace: &Namespace,
     mut action: NewWorkflowExecutionInfo,
 ) -> Result<NewWorkflowExecutionInfo, Refusal> {
     if let Some(attributes) = &action.search_attributes {
-        search_attribute::normalise(namespace, &attributes.indexed_fields)
+        search_attribute::normalise(&set.meta, namespace, &attributes.indexed_fields)
             .map_err(|error| Refusal::InvalidArgument(error.to_string()))?;
     }
     if let Some(queue) = &mut action.task_queue {

@@ -30,7 +30,7 @@ impl OpenSchedule<'_, '_> {
     pub(super) fn take_due_times(&mut self, times: &Times) -> Option<Timestamp> {
         let now = self.set.now;
         if !self.acts_by_itself() {
-            self.progress.taken_until = now;
+            self.skip_past_times(times);
             return None;
         }
         if self.has_many_ready_starts() {
@@ -64,6 +64,16 @@ impl OpenSchedule<'_, '_> {
             });
         }
         Some(now)
+    }
+
+    /// Skips the times that are over, because the schedule did not act then.
+    pub(super) fn skip_past_times(&mut self, times: &Times) {
+        let (set, progress) = (&self.set, &mut self.progress);
+        progress.taken_until = if set.follows(Rule::JitterSurvivesChanges) {
+            times.skip_past(progress.taken_until, set.now, &set.budget)
+        } else {
+            set.now
+        };
     }
 
     /// Whether a time may be due that is not taken.
@@ -105,7 +115,7 @@ impl OpenSchedule<'_, '_> {
         let found = times.search_in(self.set, self.progress.taken_until, until);
         if self.set.follows(Rule::ScheduleBudget) {
             match found {
-                Search::Found(time) => self.progress.taken_until = Timestamp(time.nominal.0 - 1),
+                Search::Found(time) => self.progress.taken_until = time.just_before(),
                 Search::NoneUntil(reached) => self.progress.taken_until = reached,
                 Search::End => {}
             }

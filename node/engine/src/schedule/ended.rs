@@ -6,6 +6,7 @@ use crate::id::RunRef;
 use crate::proto::Proto;
 use crate::read::history;
 use crate::reply::Fault;
+use crate::rules::Rule;
 use steadfast_proto::temporal::enums::v1::WorkflowExecutionStatus as Status;
 
 /// Limits the note after a failure, in bytes. The message of a failure can have megabytes, and each
@@ -14,7 +15,8 @@ const NOTE_BYTES_MAX: usize = 1_000;
 
 impl OpenSchedule<'_, '_> {
     /// Records the end of a chain of runs. `run` is the last run. A run that is already deleted
-    /// counts as terminated.
+    /// counts as terminated. The schedule does not track a workflow that may overlap others, nor one
+    /// that a reset has revived. Their ends only show in the recent actions.
     pub(super) fn record_end(
         &mut self,
         run: &RunRef,
@@ -22,6 +24,8 @@ impl OpenSchedule<'_, '_> {
     ) -> Result<(), Fault> {
         let (status, event) = self.read_end(run)?;
         let progress = &mut self.progress;
+        let mut running = progress.running.iter();
+        let is_tracked = running.any(|workflow| workflow.run_id == first_execution_run_id);
         progress
             .running
             .retain(|workflow| workflow.run_id != first_execution_run_id);
@@ -30,12 +34,18 @@ impl OpenSchedule<'_, '_> {
                 action.status = status.into();
             }
         }
+        let only_tracked = self.set.follows(Rule::OnlyTrackedEnds);
+        if only_tracked && !is_tracked {
+            return Ok(());
+        }
         let workflow_id = &run.id;
         let note = match event {
             Some(Attributes::WorkflowExecutionCompletedEventAttributes(completed)) => {
+                if only_tracked || completed.result.is_some() {
+                    progress.continued_failure = None;
+                }
                 if let Some(result) = completed.result {
                     progress.last_completion_result = Some(Proto::detached(&result));
-                    progress.continued_failure = None;
                 }
                 return Ok(());
             }

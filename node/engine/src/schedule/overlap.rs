@@ -5,9 +5,12 @@ use steadfast_proto::temporal::enums::v1::ScheduleOverlapPolicy as Policy;
 
 /// Limits the workflows that one mutation starts.
 pub(super) const STARTS_MAX: usize = 10;
+/// Limits the actions that wait to replace a workflow. Only the newest will start, so the older
+/// ones must not fill the buffer.
+const REPLACING_MAX: usize = 100;
 
-/// What happens to a running workflow that a newer one replaces.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+/// What happens to a running workflow that a newer one replaces. The stronger one is greater.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Replacement {
     Cancel,
     Terminate,
@@ -36,30 +39,46 @@ pub(super) fn policy_of(start: &BufferedStart, own: Policy) -> Policy {
     }
 }
 
+fn replacement_of(policy: Policy) -> Option<Replacement> {
+    match policy {
+        Policy::CancelOther => Some(Replacement::Cancel),
+        Policy::TerminateOther => Some(Replacement::Terminate),
+        _ => None,
+    }
+}
+
 /// Decides which actions of the buffer start, oldest first. `has_more` says that newer actions are
-/// due, but not in the buffer yet.
+/// due, but not in the buffer yet. `in_order` keeps the actions that replace a running workflow at
+/// their places; older rules keep only the last one.
 pub(super) fn plan(
     buffer: Vec<BufferedStart>,
     own: Policy,
     is_running: bool,
     has_more: bool,
+    in_order: bool,
 ) -> Plan {
     let mut plan = Plan::default();
     // The last action that ends the running workflow replaces the ones before it.
     let mut replacing = None;
     let mut kept = 0;
+    let policies = buffer.iter().map(|start| policy_of(start, own));
+    let mut replacing_left = policies.filter_map(replacement_of).count();
     for start in buffer {
         let policy = policy_of(&start, own);
         let is_free = !is_running && plan.alone.is_none() && replacing.is_none();
         match policy {
             Policy::AllowAll if plan.overlapping.len() < STARTS_MAX => plan.overlapping.push(start),
             Policy::AllowAll => plan.waiting.push(start),
+            Policy::CancelOther | Policy::TerminateOther if is_running && in_order => {
+                plan.replacement = plan.replacement.max(replacement_of(policy));
+                if replacing_left <= REPLACING_MAX {
+                    kept += 1;
+                    plan.waiting.push(start);
+                }
+                replacing_left -= 1;
+            }
             Policy::CancelOther | Policy::TerminateOther => {
-                plan.replacement = Some(if policy == Policy::TerminateOther {
-                    Replacement::Terminate
-                } else {
-                    Replacement::Cancel
-                });
+                plan.replacement = replacement_of(policy);
                 replacing = Some(start);
             }
             _ if is_free => plan.alone = Some(start),
@@ -104,7 +123,7 @@ mod tests {
 
     /// Describes a plan: what starts, what waits, and how many are skipped.
     fn shown(buffer: Vec<BufferedStart>, is_running: bool, has_more: bool) -> String {
-        let plan = plan(buffer, Policy::Unspecified, is_running, has_more);
+        let plan = plan(buffer, Policy::Unspecified, is_running, has_more, true);
         let times = |starts: &[BufferedStart]| -> Vec<i64> {
             starts.iter().map(|start| start.nominal.0).collect()
         };
@@ -143,12 +162,12 @@ mod tests {
             (
                 Policy::CancelOther,
                 "[3] start, [] wait, 0 skipped",
-                "[] start, [3] wait, 0 skipped, Cancel",
+                "[] start, [1, 2, 3] wait, 0 skipped, Cancel",
             ),
             (
                 Policy::TerminateOther,
                 "[3] start, [] wait, 0 skipped",
-                "[] start, [3] wait, 0 skipped, Terminate",
+                "[] start, [1, 2, 3] wait, 0 skipped, Terminate",
             ),
             (
                 Policy::AllowAll,
@@ -170,9 +189,23 @@ mod tests {
     }
 
     #[test]
+    fn replacing_actions_wait_in_order_up_to_a_limit() {
+        let mixed = due(&[
+            Policy::TerminateOther,
+            Policy::BufferOne,
+            Policy::CancelOther,
+        ]);
+        let text = "[] start, [1, 3] wait, 1 skipped, Terminate";
+        assert_eq!(shown(mixed, true, false), text);
+        let many = due(&[Policy::CancelOther; REPLACING_MAX + 1]);
+        let plan = plan(many.clone(), Policy::Skip, true, false, true);
+        assert_eq!(plan.waiting, many[1..]);
+    }
+
+    #[test]
     fn a_mutation_starts_a_limited_number() {
         let buffer = due(&[Policy::AllowAll; STARTS_MAX + 1]);
-        let plan = plan(buffer, Policy::Skip, false, false);
+        let plan = plan(buffer, Policy::Skip, false, false, true);
         assert_eq!(
             (plan.overlapping.len(), plan.waiting.len()),
             (STARTS_MAX, 1)

@@ -5,7 +5,7 @@ use super::spec::Spec;
 use super::{OpenSchedule, busy};
 use crate::budget::Budget;
 use crate::cron::ZoneData;
-use crate::reply::Refusal;
+use crate::reply::{Refusal, Stop};
 use crate::rules::Rule;
 use crate::tables::{Backfill, BufferedStart};
 use crate::time::Timestamp;
@@ -43,16 +43,18 @@ impl OpenSchedule<'_, '_> {
     ///
     /// # Errors
     /// Refused when too many actions or backfills wait.
-    pub(crate) fn patch(&mut self, patch: &SchedulePatch) -> Result<(), Refusal> {
+    pub(crate) fn patch(&mut self, patch: &SchedulePatch) -> Result<(), Stop> {
         if self.set.follows(Rule::SchedulesRefuseAtLimits) {
             self.check_room(patch)?;
         }
         if let Some(trigger) = &patch.trigger_immediately {
             let now = self.set.now;
             let given = trigger.scheduled_time.as_ref();
+            let nominal = given.map_or(now, Timestamp::from_proto);
+            let keeps_time = self.set.follows(Rule::ActionsKeepTheirPlace);
             self.buffer(BufferedStart {
-                nominal: given.map_or(now, Timestamp::from_proto),
-                actual: now,
+                nominal,
+                actual: if keeps_time { nominal } else { now },
                 overlap_policy: trigger.overlap_policy,
                 manual: true,
             });
@@ -76,6 +78,10 @@ impl OpenSchedule<'_, '_> {
             self.set_paused(true, &patch.pause);
         }
         if !patch.unpause.is_empty() {
+            if self.progress.state.paused {
+                let times = self.times()?;
+                self.skip_past_times(&times);
+            }
             self.set_paused(false, &patch.unpause);
         }
         Ok(())
@@ -98,10 +104,6 @@ impl OpenSchedule<'_, '_> {
 
     pub(super) fn set_paused(&mut self, paused: bool, note: &str) {
         let state = &mut self.progress.state;
-        if state.paused && !paused {
-            // The schedule skips the times of the pause.
-            self.progress.taken_until = self.set.now;
-        }
         state.paused = paused;
         note.clone_into(&mut state.notes);
         self.progress.conflict_token += 1;

@@ -52,6 +52,13 @@ pub struct ScheduledTime {
     pub actual: Timestamp,
 }
 
+impl ScheduledTime {
+    /// Returns the last moment from which a search finds this time.
+    pub(crate) fn just_before(self) -> Timestamp {
+        Timestamp(self.nominal.0 - 1)
+    }
+}
+
 /// Why a spec is refused, in Temporal's words.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("{0}")]
@@ -114,6 +121,43 @@ impl Spec {
             }
         }
         None
+    }
+
+    /// Returns the last nominal time after `after` and until `until`, unless it is excluded.
+    pub(super) fn last_time(
+        &self,
+        after: Timestamp,
+        until: Timestamp,
+        seed: &str,
+        budget: &Budget,
+    ) -> Option<ScheduledTime> {
+        let (mut low, mut high) = (after.0.div_euclid(NANOS), until.0.div_euclid(NANOS));
+        let mut last = None;
+        // Calendars only search forwards, so each round halves the range.
+        while low < high {
+            let middle = low + (high - low) / 2;
+            match self.next_match(middle, budget).filter(|next| *next <= high) {
+                Some(next) => (low, last) = (next, Some(next)),
+                None => high = middle,
+            }
+        }
+        let last = last.filter(|last| (self.first..=self.last).contains(last))?;
+        let is_excluded = self.end_of_exclusion(last).is_some();
+        (!is_excluded).then(|| self.time_of(last, seed, budget))
+    }
+
+    /// Returns the time after `after` that has come, but still waits for its jitter. A jitter ends
+    /// before the next time, so there is at most one.
+    pub(super) fn waiting_time(
+        &self,
+        after: Timestamp,
+        now: Timestamp,
+        seed: &str,
+        budget: &Budget,
+    ) -> Option<ScheduledTime> {
+        let after = after.max(Timestamp(now.0.saturating_sub(self.jitter.0)));
+        let last = self.last_time(after, now, seed, budget);
+        last.filter(|time| time.actual > now)
     }
 
     /// Adds the jitter to a second. With the same seed, a second always has the same jitter.

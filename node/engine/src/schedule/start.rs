@@ -10,6 +10,8 @@ use crate::mutation::scheduled_start::start_scheduled_workflow;
 use crate::proto::json_payload;
 use crate::read::target::current_run;
 use crate::reply::{Fault, Stop};
+use crate::rules::Rule;
+use crate::search_attribute::wrap_plain_strings;
 use crate::tables::{BufferedStart, Namespace, RecentAction, ScheduleRef, ScheduledWorkflow};
 use crate::time::Timestamp;
 use steadfast_proto::temporal::enums::v1::{
@@ -67,7 +69,8 @@ impl OpenSchedule<'_, '_> {
             // start.
             buffer.retain(|start| start.manual || (is_running && !self.allows_overlap(start)));
         }
-        let plan = overlap::plan(buffer, self.own_policy(), is_running, has_more);
+        let in_order = self.set.follows(Rule::ActionsKeepTheirPlace);
+        let plan = overlap::plan(buffer, self.own_policy(), is_running, has_more, in_order);
         self.progress.buffer = [held, plan.waiting].concat();
         self.progress.overlap_skipped += plan.skipped;
         if let Some(replacement) = plan.replacement {
@@ -198,6 +201,7 @@ impl OpenSchedule<'_, '_> {
         let action = self.schedule.action.as_ref()?.0.clone();
         let time = utc_text(start.nominal);
         let mut search_attributes = action.search_attributes.unwrap_or_default();
+        wrap_plain_strings(&self.set.meta, namespace, &mut search_attributes);
         let schedule_id = &self.schedule.run.id;
         for (name, value) in [
             ("TemporalScheduledStartTime", &time),
@@ -233,7 +237,12 @@ impl OpenSchedule<'_, '_> {
             priority: action.priority,
             ..StartWorkflowExecutionRequest::default()
         };
-        if !(start.manual && overlaps) {
+        let stands_apart = if self.set.follows(Rule::OnlyTrackedEnds) {
+            start.overlap_policy == i32::from(Policy::AllowAll)
+        } else {
+            start.manual && overlaps
+        };
+        if !stands_apart {
             let (result, failure) = (
                 self.progress.last_completion_result.clone(),
                 self.progress.continued_failure.clone(),

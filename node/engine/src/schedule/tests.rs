@@ -1,5 +1,7 @@
 //! Schedules at their limits, and with little budget.
 
+mod changes;
+
 use super::*;
 use crate::budget::{Budget, MUTATION_STEPS};
 use crate::mutation::Mutation;

@@ -149,6 +149,10 @@ pub struct RunFields {
     /// The version of the worker that an operator or the caller of the start has chosen.
     #[prost(message, optional, tag = "8")]
     pub versioning_override: Option<VersioningOverride>,
+    /// The identity of a batch job that has cancelled the whole chain. No retry and no cron run
+    /// follows, and continue-as-new passes the request on.
+    #[prost(string, optional, tag = "12")]
+    pub chain_canceled_by: Option<String>,
 }
 
 /// Answer to the last accepted completion of a workflow task.

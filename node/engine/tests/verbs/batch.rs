@@ -63,10 +63,17 @@ fn operation(args: &Args) -> Operation {
     }
 }
 
-/// `start_batch JOB do= where= ids= type=`. `ids` lists workflow ids, separated by commas.
+/// `start_batch JOB do= where= ids= type= by_run`. `ids` lists workflow ids, separated by commas.
+/// `by_run` adds the ids of their newest runs.
 pub(super) fn start(script: &mut Script, args: &Args) {
     let ids = args.get("ids").unwrap_or_default();
     let ids = ids.split(',').filter(|id| !id.is_empty());
+    let runs = script.world.runs();
+    let run_id = |id: &str| {
+        let newest = runs.iter().rev().find(|run| run.run.id == id);
+        let named = newest.filter(|_| args.has("by_run"));
+        named.map(|run| run.run_id.clone()).unwrap_or_default()
+    };
     let request = wire::StartBatchOperationRequest {
         namespace: "default".to_owned(),
         job_id: args.name_or("job"),
@@ -75,6 +82,7 @@ pub(super) fn start(script: &mut Script, args: &Args) {
         target_executions: ids
             .map(|id| Execution {
                 business_id: id.to_owned(),
+                run_id: run_id(id),
                 ..Execution::default()
             })
             .collect(),

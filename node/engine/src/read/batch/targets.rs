@@ -1,5 +1,6 @@
 //! Finds the executions that a batch job operates on.
 
+use super::chain::{ends_chains, has_escaped};
 use super::{StoredBatchJob, kind_of, listed_executions};
 use crate::budget::{Budget, SLICE_STEPS};
 use crate::mutation::BatchTarget;
@@ -16,10 +17,15 @@ use steadfast_proto::temporal::workflowservice::v1::start_batch_operation_reques
 ///
 /// A query selects only executions that are older than the job. So a job ends, even if its operation
 /// or a user starts new ones meanwhile.
+///
+/// A run that continues as new leaves the open rows, maybe before the search reaches it. So a job
+/// that ends workflows also searches the runs that have closed since its start.
 #[derive(Debug)]
 pub struct Targets {
     /// `None` if the request lists its executions.
     scan: Option<Scan>,
+    /// The search through those closed runs, and the job's query. It follows `scan`.
+    closed: Option<(Scan, Filter)>,
     /// What the operation requires of an execution, in addition to the query.
     required: Option<Filter>,
     /// Whether only the newest run of each workflow counts.
@@ -41,6 +47,7 @@ impl Targets {
         let kind = kind_of(operation);
         let mut targets = Self {
             scan: None,
+            closed: None,
             required: None,
             only_newest: matches!(operation, Some(Operation::ResetOperation(_))),
             found: VecDeque::new(),
@@ -64,6 +71,11 @@ impl Targets {
         let parse = |query: &str| Filter::new(kind, &namespace, &Statement::parse(query)?);
         Ok(parse(&job.request.visibility_query).and_then(|filter| {
             let after = (!progress.last_row.is_empty()).then(|| progress.last_row.clone());
+            if ends_chains(job) {
+                let since = Filter::closed_since(&namespace, job.started_at)?;
+                let scan = Scan::new(since, kind, namespace.number, after.clone());
+                targets.closed = Some((scan, filter.clone()));
+            }
             let mut scan = Scan::new(filter, kind, namespace.number, after);
             if !acts_on_closed(operation) {
                 scan.stop_at_closed();
@@ -88,13 +100,18 @@ impl Targets {
         if self.found.is_empty() {
             self.search(tables, stored)?;
         }
+        // The operations on open runs come first, so that no workflow is found twice.
+        if self.found.is_empty() && self.scan.as_ref().is_some_and(Scan::is_at_end) {
+            self.search_closed(tables, stored)?;
+        }
         let limit = limit.min(self.found.len());
         Ok(self.found.drain(..limit).collect())
     }
 
     #[must_use]
     pub fn is_at_end(&self) -> bool {
-        self.found.is_empty() && self.scan.as_ref().is_none_or(Scan::is_at_end)
+        let closed = self.closed.as_ref().map(|(scan, _)| scan);
+        self.found.is_empty() && self.scan.iter().chain(closed).all(Scan::is_at_end)
     }
 
     /// Returns whether [`Targets::next`] has executions without a search.
@@ -121,6 +138,27 @@ impl Targets {
         }
         self.scan = Some(scan);
         searched
+    }
+
+    /// Searches the next slice of the runs that have closed since the job began.
+    fn search_closed(&mut self, tables: &dyn Tables, stored: &StoredBatchJob) -> Result<(), Fault> {
+        let Some((scan, filter)) = &mut self.closed else {
+            return Ok(());
+        };
+        let (job, budget) = (stored.job(), Budget::new(SLICE_STEPS));
+        while !scan.is_at_end() && !budget.is_spent() {
+            scan.advance(tables, &budget, |candidate| {
+                let row = candidate.row();
+                if row.run.number < job.run.number
+                    && has_escaped(tables, job, candidate)?
+                    && filter.matched_while_open(candidate)?
+                {
+                    self.found.push_back(target(row, candidate.key()));
+                }
+                Ok(())
+            })?;
+        }
+        Ok(())
     }
 
     fn selects(&self, tables: &dyn Tables, candidate: &Candidate<'_>) -> Result<bool, Fault> {

@@ -155,6 +155,10 @@ impl Attribute {
         self.place == AttributeSource::System("ExecutionStatus")
     }
 
+    pub(super) fn is_workflow_status(&self) -> bool {
+        self.is_status() && self.kind != ExecutionKind::Activity
+    }
+
     /// Whether this is the workflow id, the id of a standalone activity, or the schedule id.
     pub(super) fn is_id(&self) -> bool {
         let names = ["WorkflowId", "ActivityId"];

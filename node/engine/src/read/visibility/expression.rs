@@ -1,17 +1,14 @@
 //! Filters: queries whose names and values are resolved.
 
 use super::attribute::{Attribute, NAMESPACE_DIVISION};
+use super::literal::{STATUSES, convert_literal, keyword, parse_status, type_name};
 use super::parser::{Expr, Literal, Operator, Statement};
-use super::value::{Value, parse_duration, parse_time};
-use super::{Candidate, QueryError, status_name};
+use super::value::Value;
+use super::{Candidate, QueryError, status_name, text};
 use crate::id::ExecutionKind;
-use crate::read::activity;
 use crate::reply::Fault;
 use crate::tables::Namespace;
-use std::collections::BTreeSet;
-use steadfast_proto::temporal::enums::v1::{
-    ActivityExecutionStatus, IndexedValueType, WorkflowExecutionStatus,
-};
+use steadfast_proto::temporal::enums::v1::IndexedValueType;
 
 /// A condition on rows of one namespace.
 #[derive(Debug, Clone)]
@@ -194,11 +191,7 @@ impl Compiler<'_> {
                     .iter()
                     .map(|value| convert_literal(&attribute, value))
                     .collect::<Result<_, _>>()?;
-                negate_with_absent(
-                    *negated,
-                    attribute.clone(),
-                    Condition::In { attribute, values },
-                )
+                negate(*negated, Condition::In { attribute, values })
             }
             Expr::StartsWith {
                 column,
@@ -225,6 +218,10 @@ impl Compiler<'_> {
                 "invalid expression: cannot do range condition on search attribute '{name}' of \
                  type {shown}"
             )));
+        }
+        if attribute.is_workflow_status() {
+            let range = parse_status(low)?..=parse_status(high)?;
+            return Ok(statuses(attribute, |status| range.contains(status)));
         }
         let (low, high) = (
             convert_literal(&attribute, low)?,
@@ -254,8 +251,8 @@ impl Compiler<'_> {
                 if attribute.value_type == IndexedValueType::Keyword && !attribute.is_status() =>
             {
                 Ok(Condition::StartsWith {
+                    prefix: keyword(&attribute, text),
                     attribute,
-                    prefix: text.clone(),
                 })
             }
             Literal::Text(_) | Literal::Number(_) | Literal::Bool(_) => {
@@ -276,19 +273,23 @@ impl Compiler<'_> {
     ) -> Result<Condition, QueryError> {
         let attribute = self.attribute(column)?;
         let is_range = !matches!(operator, Operator::Equal | Operator::NotEqual);
-        if is_range
-            && (is_multi_valued(&attribute) || attribute.value_type == IndexedValueType::Bool)
-        {
+        if is_range && is_multi_valued(&attribute) {
             return Err(unsupported(&attribute, operator.shown(), value));
+        }
+        if is_range && attribute.is_workflow_status() {
+            let bound = parse_status(value)?;
+            return Ok(statuses(attribute, |status| {
+                operator.accepts(status.cmp(&bound))
+            }));
         }
         let value = convert_literal(&attribute, value)?;
         if operator == Operator::NotEqual {
             let equal = Condition::Compare {
-                attribute: attribute.clone(),
+                attribute,
                 operator: Operator::Equal,
                 value,
             };
-            return Ok(negate_with_absent(true, attribute, equal));
+            return Ok(negate(true, equal));
         }
         Ok(Condition::Compare {
             attribute,
@@ -306,16 +307,11 @@ fn negate(negated: bool, condition: Condition) -> Condition {
     }
 }
 
-/// Negates a condition. For types where Temporal does so, the result also selects rows without the
-/// attribute.
-fn negate_with_absent(negated: bool, attribute: Attribute, condition: Condition) -> Condition {
-    let includes_absent = negated && is_multi_valued(&attribute);
-    let condition = negate(negated, condition);
-    if includes_absent {
-        Condition::Or(vec![condition, Condition::IsNull { attribute }])
-    } else {
-        condition
-    }
+/// Returns the condition for a range of statuses. Their order is that of their numbers.
+fn statuses(attribute: Attribute, is_in_range: impl Fn(&i32) -> bool) -> Condition {
+    let names = STATUSES.filter(is_in_range).map(status_name);
+    let values = names.map(|name| Value::Keyword(name.to_owned())).collect();
+    Condition::In { attribute, values }
 }
 
 fn is_multi_valued(attribute: &Attribute) -> bool {
@@ -323,19 +319,6 @@ fn is_multi_valued(attribute: &Attribute) -> bool {
         attribute.value_type,
         IndexedValueType::KeywordList | IndexedValueType::Text
     )
-}
-
-fn type_name(value_type: IndexedValueType) -> &'static str {
-    match value_type {
-        IndexedValueType::Text => "Text",
-        IndexedValueType::Keyword => "Keyword",
-        IndexedValueType::Int => "Int",
-        IndexedValueType::Double => "Double",
-        IndexedValueType::Bool => "Bool",
-        IndexedValueType::Datetime => "Datetime",
-        IndexedValueType::KeywordList => "KeywordList",
-        IndexedValueType::Unspecified => "Unspecified",
-    }
 }
 
 fn unsupported(attribute: &Attribute, operator: &str, value: &Literal) -> QueryError {
@@ -357,135 +340,16 @@ fn unsupported_list(attribute: &Attribute, operator: &str, values: &[Literal]) -
     ))
 }
 
-/// Parses a duration that may begin with days, as in `1d12h`.
-fn parse_duration_with_days(text: &str) -> Option<i64> {
-    const DAY: i64 = 86_400_000_000_000;
-    let Some((days, rest)) = text.split_once('d') else {
-        return parse_duration(text);
-    };
-    let days = days.parse::<i64>().ok()?.checked_mul(DAY)?;
-    if rest.is_empty() {
-        return Some(days);
-    }
-    days.checked_add(parse_duration(rest)?)
-}
-
-/// Converts a literal to the attribute's type.
-fn convert_literal(attribute: &Attribute, literal: &Literal) -> Result<Value, QueryError> {
-    let name = &attribute.name;
-    let invalid = |what: String| QueryError(format!("invalid expression: {what}"));
-    if attribute.is_status() {
-        return match attribute.kind {
-            ExecutionKind::Workflow | ExecutionKind::Schedule | ExecutionKind::BatchJob => {
-                parse_status(literal).map(str::to_owned)
-            }
-            ExecutionKind::Activity => Ok(activity_status(literal)),
-        }
-        .map(Value::Keyword);
-    }
-    if attribute.is_duration() {
-        let (Literal::Text(text) | Literal::Number(text)) = literal else {
-            return Err(wrong_value(attribute, literal));
-        };
-        return parse_duration_with_days(text)
-            .map(Value::Int)
-            .ok_or_else(|| {
-                QueryError(format!(
-                    "invalid value for search attribute {name}: {text} (invalid duration)"
-                ))
-            });
-    }
-    match (attribute.value_type, literal) {
-        (IndexedValueType::Datetime, Literal::Text(text)) => parse_time(text)
-            .map(Value::Int)
-            .ok_or_else(|| invalid(format!("unable to parse datetime '{text}'"))),
-        (
-            IndexedValueType::Datetime | IndexedValueType::Int,
-            Literal::Number(number) | Literal::Text(number),
-        ) => number
-            .parse()
-            .map(Value::Int)
-            .or_else(|_| number.parse().map(Value::Double))
-            .map_err(|_| wrong_value(attribute, literal)),
-        (IndexedValueType::Double, Literal::Number(number) | Literal::Text(number)) => number
-            .parse()
-            .map(Value::Double)
-            .map_err(|_| wrong_value(attribute, literal)),
-        (IndexedValueType::Bool, Literal::Bool(value)) => Ok(Value::Bool(*value)),
-        (IndexedValueType::Bool, Literal::Text(text)) => text
-            .parse()
-            .map(Value::Bool)
-            .map_err(|_| wrong_value(attribute, literal)),
-        (
-            IndexedValueType::Keyword | IndexedValueType::KeywordList | IndexedValueType::Text,
-            Literal::Text(text),
-        ) => Ok(Value::Keyword(text.clone())),
-        (_, Literal::Text(_) | Literal::Number(_) | Literal::Bool(_)) => {
-            Err(wrong_value(attribute, literal))
-        }
-    }
-}
-
-fn wrong_value(attribute: &Attribute, literal: &Literal) -> QueryError {
-    let (name, value_type) = (&attribute.name, type_name(attribute.value_type));
-    let shown = literal.shown();
-    QueryError(format!(
-        "invalid value for search attribute {name} of type {value_type}: {shown}"
-    ))
-}
-
-/// Returns the short name of a standalone activity's status. An unknown one selects nothing.
-fn activity_status(literal: &Literal) -> String {
-    let status = match literal {
-        Literal::Text(text) => ActivityExecutionStatus::from_str_name(text).map(i32::from),
-        Literal::Number(number) => number.parse().ok(),
-        Literal::Bool(_) => None,
-    };
-    match (status, literal) {
-        (Some(status), _) => activity::status_name(status).to_owned(),
-        (None, Literal::Text(text) | Literal::Number(text)) => text.clone(),
-        (None, Literal::Bool(_)) => literal.shown(),
-    }
-}
-
-/// Parses a status from its short name, its enum's name, or its number.
-fn parse_status(literal: &Literal) -> Result<&'static str, QueryError> {
-    let known = || (1..=8).map(|status| (status, status_name(status)));
-    match literal {
-        Literal::Text(text) => known()
-            .find(|(status, name)| {
-                let proto_name =
-                    WorkflowExecutionStatus::try_from(*status).map(|status| status.as_str_name());
-                text == name || proto_name.is_ok_and(|proto_name| proto_name == text)
-            })
-            .map(|(_, name)| name)
-            .ok_or_else(|| {
-                QueryError(format!(
-                    "invalid expression: invalid ExecutionStatus value '{text}'"
-                ))
-            }),
-        Literal::Number(number) => {
-            let status: i32 = number.parse().unwrap_or(0);
-            Ok(status_name(status))
-        }
-        Literal::Bool(_) => {
-            let shown = literal.shown();
-            Err(QueryError(format!(
-                "invalid expression: invalid ExecutionStatus value '{shown}'"
-            )))
-        }
-    }
-}
-
 impl Condition {
     fn evaluate(&self, candidate: &Candidate<'_>) -> Result<Option<bool>, Fault> {
         candidate.work.spend(1);
         let is_match = |attribute: &Attribute, found: &Value, operator, value: &Value| {
-            candidate
-                .work
-                .spend(1 + (found.bytes() + value.bytes()) as u64 / 64);
+            let bytes = found.bytes() * value.passes() + value.bytes();
+            candidate.work.spend(1 + bytes as u64 / 64);
             is_match(attribute, found, operator, value)
         };
+        // A missing text or list contains nothing. Any other missing value is unknown.
+        let if_missing = |attribute: &Attribute| is_multi_valued(attribute).then_some(false);
         Ok(match self {
             Self::And(terms) => evaluate_terms(terms, candidate, false)?,
             Self::Or(terms) => evaluate_terms(terms, candidate, true)?,
@@ -496,7 +360,8 @@ impl Condition {
                 value,
             } => attribute
                 .value_of(candidate)?
-                .map(|found| is_match(attribute, &found, *operator, value)),
+                .map(|found| is_match(attribute, &found, *operator, value))
+                .or(if_missing(attribute)),
             Self::Between {
                 attribute,
                 low,
@@ -505,11 +370,14 @@ impl Condition {
                 is_match(attribute, &found, Operator::GreaterOrEqual, low)
                     && is_match(attribute, &found, Operator::LessOrEqual, high)
             }),
-            Self::In { attribute, values } => attribute.value_of(candidate)?.map(|found| {
-                values
-                    .iter()
-                    .any(|value| is_match(attribute, &found, Operator::Equal, value))
-            }),
+            Self::In { attribute, values } => attribute
+                .value_of(candidate)?
+                .map(|found| {
+                    values
+                        .iter()
+                        .any(|value| is_match(attribute, &found, Operator::Equal, value))
+                })
+                .or(if_missing(attribute)),
             Self::StartsWith { attribute, prefix } => match attribute.value_of(candidate)? {
                 Some(Value::Keyword(text)) => Some(text.starts_with(prefix.as_str())),
                 Some(Value::Int(_) | Value::Double(_) | Value::Bool(_) | Value::List(_)) | None => {
@@ -543,22 +411,11 @@ fn is_match(attribute: &Attribute, found: &Value, operator: Operator, value: &Va
         (IndexedValueType::KeywordList, Value::List(list), Value::Keyword(word)) => {
             list.contains(word)
         }
-        (IndexedValueType::Text, Value::Keyword(text), Value::Keyword(words)) => {
-            shares_word(text, words)
+        (IndexedValueType::Text, Value::Keyword(text), Value::List(phrases)) => {
+            text::contains_any(text, phrases)
         }
         (_, found, value) => found
             .order(value)
             .is_some_and(|order| operator.accepts(order)),
     }
-}
-
-/// Returns whether `text` contains any word of `words`. Ignores the case.
-fn shares_word(text: &str, words: &str) -> bool {
-    fn split(text: &str) -> impl Iterator<Item = String> + '_ {
-        text.split(|character: char| !character.is_alphanumeric())
-            .filter(|word| !word.is_empty())
-            .map(str::to_lowercase)
-    }
-    let known: BTreeSet<String> = split(text).collect();
-    split(words).any(|word| known.contains(&word))
 }

@@ -44,10 +44,8 @@ pub(super) fn tokens(query: &str) -> Result<Vec<PlacedToken>, QueryError> {
             at += character.len_utf8();
             continue;
         }
-        if query[at..].starts_with("--") {
-            at = query[at..]
-                .find('\n')
-                .map_or(query.len(), |length| at + length);
+        if let Some(length) = comment_length(query, at)? {
+            at += length;
             continue;
         }
         if out.len() == TOKENS_MAX {
@@ -63,11 +61,31 @@ pub(super) fn tokens(query: &str) -> Result<Vec<PlacedToken>, QueryError> {
         out.push(PlacedToken { token, end });
         at = end;
     }
+    if out.is_empty() && !query.trim().is_empty() {
+        // A query that is all comment must not select everything.
+        return Err(syntax_error(query.len(), None));
+    }
     out.push(PlacedToken {
         token: Token::End,
         end: query.len(),
     });
     Ok(out)
+}
+
+/// Returns the length of the comment that begins here, if there is one.
+fn comment_length(query: &str, at: usize) -> Result<Option<usize>, QueryError> {
+    let rest = &query[at..];
+    if ["--", "//", "#"].iter().any(|mark| rest.starts_with(mark)) {
+        return Ok(Some(rest.find('\n').unwrap_or(rest.len())));
+    }
+    let Some(inner) = rest.strip_prefix("/*") else {
+        return Ok(None);
+    };
+    match inner.find("*/") {
+        // Temporal evaluates the text after `/*!`, so it must not be skipped.
+        Some(length) if !inner.starts_with('!') => Ok(Some(length + "/**/".len())),
+        Some(_) | None => Err(syntax_error(query.len(), None)),
+    }
 }
 
 fn read_token(query: &str, at: usize, first: char) -> Result<(Token, usize), QueryError> {
@@ -121,6 +139,8 @@ fn quoted(query: &str, at: usize, quote: char) -> Result<(String, usize), QueryE
                 Some((_, 'n')) => text.push('\n'),
                 Some((_, 't')) => text.push('\t'),
                 Some((_, 'r')) => text.push('\r'),
+                Some((_, 'b')) => text.push('\u{8}'),
+                Some((_, 'Z')) => text.push('\u{1a}'),
                 Some((_, '0')) => text.push('\0'),
                 Some((_, other)) => text.push(other),
                 None => break,

@@ -171,7 +171,7 @@ fn not_supported(what: &str) -> QueryError {
     QueryError(format!("operation is not supported: {what}"))
 }
 
-fn invalid(what: String) -> QueryError {
+pub(super) fn invalid(what: String) -> QueryError {
     QueryError(format!("invalid expression: {what}"))
 }
 

@@ -126,7 +126,7 @@ fn queries_choose_rows_in_listing_order() {
         ("VInt != 5", ""),
         ("VList != 'x'", "edcba"),
         ("TemporalNamespaceDivision IS NULL", "edcba"),
-        ("ScheduleId = 'a'", "a"),
+        ("ScheduleId = 'a'", ""),
     ] {
         match (listed(query), expected.strip_prefix('!')) {
             (Ok(found), None) => assert_eq!(found, expected, "{query}"),
@@ -134,6 +134,52 @@ fn queries_choose_rows_in_listing_order() {
             (found, _) => panic!("{query}: {found:?}"),
         }
     }
+}
+
+#[test]
+fn negations_ranges_durations_and_comments_are_temporals() {
+    for (query, expected) in [
+        ("NOT VText = 'x' AND NOT VList IN ('x')", "edcba"),
+        ("NOT VText != 'x' OR NOT VKeyword = 'x'", ""),
+        ("ExecutionStatus > 'Running'", "ba"),
+        ("ExecutionStatus BETWEEN 1 AND 'Completed'", "edca"),
+        (
+            "ExecutionStatus > 99 OR ExecutionStatus = 'Unspecified'",
+            "",
+        ),
+        ("WorkflowId > 10 OR VBool > 0", "edcba"),
+        ("StartTime < '9999-12-31T23:59:59,5Z'", "edcba"),
+        ("ExecutionDuration BETWEEN '0.001d' AND '+1h1d'", "ba"),
+        ("ExecutionDuration BETWEEN '-1d25h' AND '0:01:40.5'", "ba"),
+        (
+            "/* ' */ RunId = '#' # one\n OR // two\n WorkflowId/**/= 'a'",
+            "a",
+        ),
+    ] {
+        assert_eq!(scanned(query).0, expected, "{query}");
+    }
+    for query in [
+        "VText != ' '",
+        "-- VInt = 1",
+        "VInt = 1 /*/",
+        "VInt = 1 /*! AND VInt = 2 */",
+        "VInt != 'NaN'",
+        "VBool = 2",
+        "StartTime > 1.5",
+        "ExecutionStatus != 1.5",
+    ] {
+        assert!(listed(query).is_err(), "{query}");
+    }
+}
+
+#[test]
+fn far_times_and_large_numbers_keep_their_order() {
+    use super::value::Value;
+    let is_less = |one: &Value, two: &Value| one.order(two).unwrap().is_lt();
+    let time = |year| Value::from_time(&format!("{year:04}-01-01T00:00:00Z")).unwrap();
+    assert!([1, 1600, 2024, 2300, 9999].map(time).is_sorted_by(is_less));
+    let power = Value::Double(9_007_199_254_740_992.0);
+    assert!(is_less(&power, &Value::Int((1 << 53) + 1)));
 }
 
 /// Invalid queries and Temporal's errors for them.

@@ -24,6 +24,23 @@ impl Value {
         }
     }
 
+    /// Returns how often a search for this value reads the other one.
+    pub(super) fn passes(&self) -> usize {
+        match self {
+            Self::List(phrases) => 1 + phrases.len(),
+            Self::Keyword(_) | Self::Int(_) | Self::Double(_) | Self::Bool(_) => 1,
+        }
+    }
+
+    /// Parses a time. Before 1678 and after 2261, its nanoseconds fit only a Double.
+    pub(super) fn from_time(text: &str) -> Option<Self> {
+        let time = parse_timestamp(text)?;
+        let whole = time.seconds.checked_mul(1_000_000_000);
+        let exact = whole.and_then(|whole| whole.checked_add(time.nanos.into()));
+        let far = || Self::Double(as_double(time.seconds) * 1e9 + f64::from(time.nanos));
+        Some(exact.map_or_else(far, Self::Int))
+    }
+
     /// Compares values of one type. Int and Double also compare with each other.
     pub(super) fn order(&self, other: &Self) -> Option<Ordering> {
         match (self, other) {
@@ -31,8 +48,8 @@ impl Value {
             (Self::Int(one), Self::Int(two)) => Some(one.cmp(two)),
             (Self::Bool(one), Self::Bool(two)) => Some(one.cmp(two)),
             (Self::Double(one), Self::Double(two)) => one.partial_cmp(two),
-            (Self::Int(one), Self::Double(two)) => as_double(*one).partial_cmp(two),
-            (Self::Double(one), Self::Int(two)) => one.partial_cmp(&as_double(*two)),
+            (Self::Int(one), Self::Double(two)) => order_mixed(*one, *two),
+            (Self::Double(one), Self::Int(two)) => order_mixed(*two, *one).map(Ordering::reverse),
             (
                 Self::Keyword(_) | Self::Int(_) | Self::Double(_) | Self::Bool(_) | Self::List(_),
                 _,
@@ -55,7 +72,7 @@ impl Value {
                 .map(Self::List);
         }
         match (value_type, values.pop()?) {
-            (IndexedValueType::Datetime, Json::Text(text)) => parse_time(&text).map(Self::Int),
+            (IndexedValueType::Datetime, Json::Text(text)) => Self::from_time(&text),
             (IndexedValueType::Keyword | IndexedValueType::Text, Json::Text(text)) => {
                 Some(Self::Keyword(text))
             }
@@ -67,12 +84,19 @@ impl Value {
     }
 }
 
-#[expect(
-    clippy::cast_precision_loss,
-    reason = "comparing an Int with a Double is inexact by nature"
-)]
+#[expect(clippy::cast_precision_loss, reason = "the callers allow for it")]
 fn as_double(value: i64) -> f64 {
     value as f64
+}
+
+/// Compares exactly, although several large Ints round to the same Double.
+#[expect(
+    clippy::cast_possible_truncation,
+    reason = "counts only if the Double is whole"
+)]
+fn order_mixed(int: i64, double: f64) -> Option<Ordering> {
+    let rounded = as_double(int).partial_cmp(&double)?;
+    Some(rounded.then(i128::from(int).cmp(&(double as i128))))
 }
 
 /// A JSON string, or the text of another JSON scalar.
@@ -97,6 +121,10 @@ fn json_values(data: &[u8]) -> Option<Vec<Json>> {
 
 /// Parses an RFC 3339 time as nanoseconds since 1970.
 pub(crate) fn parse_time(text: &str) -> Option<i64> {
+    parse_timestamp(text).map(|time| Timestamp::from_proto(&time).0)
+}
+
+fn parse_timestamp(text: &str) -> Option<prost_types::Timestamp> {
     let separated = text
         .as_bytes()
         .get(10)
@@ -106,8 +134,7 @@ pub(crate) fn parse_time(text: &str) -> Option<i64> {
     if !separated || !zoned {
         return None;
     }
-    let parsed: prost_types::Timestamp = text.parse().ok()?;
-    Some(Timestamp::from_proto(&parsed).0)
+    text.parse().ok()
 }
 
 /// Parses a duration as nanoseconds: Go's form ("1h2m3.5s"), "hh:mm:ss", or a number of
@@ -129,10 +156,25 @@ pub(crate) fn parse_duration(text: &str) -> Option<i64> {
             .checked_add(seconds)?)
         .checked_mul(1_000_000_000);
     }
-    go_duration(text)
+    go_duration(text, &[]).map(whole_nanos)
 }
 
-fn go_duration(text: &str) -> Option<i64> {
+/// As [`parse_duration`], but also takes days, a plus sign, and fractions after "hh:mm:ss". The
+/// configuration takes none of them, and its rules belong to the engine version.
+pub(super) fn parse_filter_duration(text: &str) -> Option<i64> {
+    let text = text.strip_prefix('+').unwrap_or(text);
+    let with_units = match text.splitn(3, ':').collect::<Vec<_>>()[..] {
+        [hours, minutes, seconds] => format!("{hours}h{minutes}m{seconds}s"),
+        _ => text.to_owned(),
+    };
+    let nanos = go_duration(&with_units, &[("d", 86_400e9), ("\u{3bc}s", 1e3)]);
+    nanos
+        .map(f64::round)
+        .map(whole_nanos)
+        .or_else(|| text.parse().ok())
+}
+
+fn go_duration(text: &str, more_units: &[(&str, f64)]) -> Option<f64> {
     const UNITS: &[(&str, f64)] = &[
         ("ns", 1.0),
         ("us", 1e3),
@@ -157,14 +199,18 @@ fn go_duration(text: &str) -> Option<i64> {
         let unit_end = rest
             .find(|next: char| next.is_ascii_digit() || next == '.')
             .unwrap_or(rest.len());
-        let (_, factor) = UNITS.iter().find(|(unit, _)| *unit == &rest[..unit_end])?;
+        let mut units = UNITS.iter().chain(more_units);
+        let (_, factor) = units.find(|(unit, _)| *unit == &rest[..unit_end])?;
         total += amount * factor;
         rest = &rest[unit_end..];
     }
-    let total = sign * total;
-    #[expect(
-        clippy::cast_possible_truncation,
-        reason = "saturates, and no run lasts that long"
-    )]
-    Some(total as i64)
+    Some(sign * total)
+}
+
+#[expect(
+    clippy::cast_possible_truncation,
+    reason = "saturates, and no run lasts that long"
+)]
+fn whole_nanos(nanos: f64) -> i64 {
+    nanos as i64
 }

@@ -16,8 +16,14 @@ import logging
 import os
 import sys
 import time
+from datetime import timedelta
 from pathlib import Path
 from types import SimpleNamespace
+from typing import Any
+
+from temporalio.api.workflowservice.v1 import PollActivityTaskQueueResponse
+from temporalio.client import Client
+from temporalio.service import RPCError, RPCStatusCode, _BridgeServiceClient
 
 SUITE, ADDRESS, OUT = Path(sys.argv[1]), sys.argv[2], Path(sys.argv[3])
 NAMES = sys.argv[4:]
@@ -33,7 +39,6 @@ INTERRUPTED = "Local Activity cancelled"
 
 sys.path.insert(0, str(SUITE))
 suite = importlib.import_module("run")
-from temporalio.service import RPCError, RPCStatusCode, _BridgeServiceClient  # noqa: E402
 
 plain_call = _BridgeServiceClient._rpc_call
 BROKEN = (
@@ -50,27 +55,29 @@ class ActivityPolls:
     attempt then times out. So a scenario that counts attempts says nothing after such a kill.
     """
 
-    def __init__(self):
+    def __init__(self) -> None:
         self.broken = False
-        self.attempts = {}
+        self.attempts: dict[tuple[str, str], set[int]] = {}
 
-    def received(self, task):
+    def received(self, task: PollActivityTaskQueueResponse) -> None:
         if task.task_token:
             activity = (task.workflow_execution.run_id, task.activity_id)
             self.attempts.setdefault(activity, set()).add(task.attempt)
 
-    def lost_attempt(self):
+    def lost_attempt(self) -> bool:
         """Whether an attempt before the last one never arrived."""
         return self.broken and any(len(seen) < max(seen) for seen in self.attempts.values())
 
 
-activity_polls = contextvars.ContextVar("activity_polls")
+activity_polls = contextvars.ContextVar[ActivityPolls]("activity_polls")
 
 # Calls that a repetition finds done: their effect is there, and its answer said nothing.
 DONE_BEFORE = ("respond_", "terminate_")
 
 
-async def repeated_call(self, rpc, req, resp_type, *, retry, timeout=None, **more):
+async def repeated_call(
+    self: Any, rpc: str, req: Any, resp_type: Any, *, retry: bool, timeout: timedelta | None = None, **more: Any
+) -> Any:
     """A call, repeated while the server is not available: each has one effect, by its key."""
     limit = timeout.total_seconds() if timeout else 20
     end = time.monotonic() + limit
@@ -100,10 +107,10 @@ async def repeated_call(self, rpc, req, resp_type, *, retry, timeout=None, **mor
         await asyncio.sleep(0.1)
 
 
-_BridgeServiceClient._rpc_call = repeated_call
+_BridgeServiceClient._rpc_call = repeated_call  # type: ignore[method-assign]
 
 
-async def one(client, name):
+async def one(client: Client, name: str) -> None:
     """One scenario; its document goes to a file."""
     for attempt in range(TRIES):
         last = attempt + 1 == TRIES
@@ -113,27 +120,29 @@ async def one(client, name):
             text = await suite.play(client, name, LIMIT)
             if last or not polls.lost_attempt():
                 break
+            print(f"RETRIED histories/{name}: a kill lost an attempt of an activity", flush=True)
         except suite.ScenarioError as err:
             # A task that a leader took down with it goes to the next poll. The scenarios that poll by
             # hand do so once.
             lost = LOST_TASK in str(err) or INTERRUPTED in str(err)
             lost = lost or (polls.broken and NO_ACTIVITY_TASK in str(err))
             if lost and not last:
+                print(f"RETRIED histories/{name}: a kill lost or interrupted a task", flush=True)
                 continue
-            print("FAIL %s\n  %s" % (name, str(err).replace("\n", "\n  ")), flush=True)
+            print("FAIL {}\n  {}".format(name, str(err).replace("\n", "\n  ")), flush=True)
             return
     (OUT / (name + ".txt")).write_text(text)
-    print("ok %s" % name, flush=True)
+    print(f"ok {name}", flush=True)
 
 
-async def main():
+async def main() -> None:
     client = await suite.connect(SimpleNamespace(address=ADDRESS, namespace="default"))
     await suite.prepare(client)
     logging.getLogger("temporalio").setLevel(logging.CRITICAL + 1)
     print("READY", flush=True)
     slots = asyncio.Semaphore(AT_ONCE)
 
-    async def guarded(name):
+    async def guarded(name: str) -> None:
         async with slots:
             await one(client, name)
 

@@ -7,7 +7,6 @@ use std::time::Duration;
 use steadfast_tests::cluster::Cluster;
 use steadfast_tests::program::Program;
 use steadfast_tests::sdk;
-use steadfast_tests::skipped::report_skipped;
 
 fn root() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("..")
@@ -37,15 +36,10 @@ fn kind(line: &str) -> Option<&str> {
     count.parse::<u32>().is_ok().then_some(kind)
 }
 
-/// Compares 149 situations with a real server's answers. The recordings are not in this repository.
+/// Compares 149 situations with a real server's answers.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn no_field_is_missing_in_any_recorded_situation() {
-    let suite = root().join("../shared/golden/presence/run.py");
-    if !suite.exists() {
-        let why = "the comparison of all fields with a real server's: no recordings at";
-        report_skipped(&format!("{why} {}", suite.display()));
-        return;
-    }
+    let suite = root().join("tests/golden/presence/run.py");
     let cluster = Cluster::start(1).await.unwrap();
     let suite = suite.canonicalize().unwrap();
     let mut command = sdk::python(&suite.to_string_lossy()).unwrap();

@@ -277,7 +277,7 @@ fn the_watchdog_starts_all_tasks_and_threads() {
 #[test]
 fn no_file_is_too_long_and_no_name_is_banned() {
     let mut found = Vec::new();
-    for (path, text) in files(".", &[".rs"]) {
+    for (path, text) in files(".", &[".rs", ".py"]) {
         let lines = text.lines().count();
         if lines > LINES_MAX {
             found.push(format!("{path}: {lines} lines, {LINES_MAX} at most"));
@@ -385,6 +385,8 @@ fn no_path_of_one_machine() {
                 ["/ro", "ot/"].concat(),
                 ["/wo", "rk/"].concat(),
                 ["/ho", "me/"].concat(),
+                // A folder beside the checkout, which a clone lacks.
+                ["../sha", "red"].concat(),
             ] {
                 if line.contains(&word) {
                     found.push(format!("{path}:{}: {}", number + 1, line.trim()));
@@ -392,7 +394,7 @@ fn no_path_of_one_machine() {
             }
         }
     }
-    assert_none("absolute paths", &found);
+    assert_none("paths outside of the repository", &found);
 }
 
 #[test]

@@ -10,7 +10,7 @@ use steadfast_tests::cluster::Cluster;
 use steadfast_tests::golden::leader_kills::{self, draw_names};
 use steadfast_tests::golden::lists::Exceptions;
 use steadfast_tests::golden::outcome::{self, Outcome, Outcomes};
-use steadfast_tests::golden::suite::{Suite, Tries, suites};
+use steadfast_tests::golden::suite::Suite;
 use steadfast_tests::{Error, io};
 
 #[derive(Debug, Parser)]
@@ -65,16 +65,12 @@ async fn main() -> ExitCode {
 async fn run(args: &Golden) -> Result<bool, Error> {
     let later = Exceptions::read(&args.lists.join("later.txt"))?;
     let gaps = Exceptions::read(&args.lists.join("known_gaps.txt"))?;
-    let mut suites = suites(&args.golden, &args.python);
-    if let Some(name) = &args.suite {
-        suites.retain(|suite| suite.name == *name);
-    }
-    if suites.is_empty() {
-        return Err(Error::Program(format!(
-            "no such suite in {}",
-            args.golden.display()
-        )));
-    }
+    let names = match &args.suite {
+        Some(name) => vec![name.as_str()],
+        None => vec!["histories", "probes"],
+    };
+    let open = |name| Suite::open(&args.golden, name, &args.python);
+    let suites = names.into_iter().map(open).collect::<Result<Vec<_>, _>>()?;
     match &args.leader_kills {
         None => plain(args, &suites, &later, &gaps).await,
         Some(driver) => leader_kills(args, driver, &suites, &later, &gaps).await,
@@ -107,6 +103,7 @@ async fn leader_kills(
         killed.kills,
         args.seed
     ));
+    killed.retries.iter().for_each(|line| say(line));
     let none = Exceptions::default();
     let verdict = outcome::judge(&killed.outcomes, &none, &none);
     say(&verdict.text(&killed.outcomes));
@@ -125,7 +122,7 @@ async fn plain(
 ) -> Result<bool, Error> {
     let cluster = Cluster::start(3).await?;
     let address = cluster.addresses(1).grpc.clone();
-    let (mut outcomes, mut second_try, mut skipped) = (Outcomes::new(), Vec::new(), 0);
+    let (mut outcomes, mut skipped) = (Outcomes::new(), 0);
     let all = args.all || args.shrink || !args.filter.is_empty();
     for suite in suites {
         let began = Instant::now();
@@ -134,14 +131,9 @@ async fn plain(
         let (excepted, expected): (Vec<_>, Vec<_>) = names
             .into_iter()
             .partition(|name| later.contains(name) || gaps.contains(name));
-        let mut found = match expected.is_empty() {
-            true => Outcomes::new(),
-            false => suite.play(&address, &expected, Tries::One).await?,
-        };
-        let failed = outcome::judge(&found, later, gaps).unexpected;
-        second_try.extend(suite.play_again(&address, &failed, &mut found).await?);
-        if all && !excepted.is_empty() {
-            found.extend(suite.play(&address, &excepted, Tries::Two).await?);
+        let mut found = suite.play(&address, &expected).await?;
+        if all {
+            found.extend(suite.play(&address, &excepted).await?);
         }
         skipped += excepted
             .iter()
@@ -151,9 +143,11 @@ async fn plain(
         say(&format!("{}: {} in {seconds} s", suite.name, found.len()));
         outcomes.extend(found);
     }
+    if outcomes.is_empty() {
+        return Err(Error::Program("no recording matches the filter".into()));
+    }
     write_log(&args.log, &outcomes)?;
     let mut verdict = outcome::judge(&outcomes, later, gaps);
-    verdict.second_try = second_try;
     verdict.skipped = skipped;
     say(&verdict.text(&outcomes));
     if args.shrink {

@@ -28,6 +28,8 @@ pub struct Killed {
     pub outcomes: Outcomes,
     /// How many times a leader was killed.
     pub kills: usize,
+    /// A line for each scenario that began again because a kill took its task.
+    pub retries: Vec<String>,
 }
 
 /// Draws `count` names. The same seed draws the same names.
@@ -66,15 +68,17 @@ pub async fn play(
         .wait_for_line("READY", Duration::from_mins(1))
         .await?;
     let kills = kill_leaders(cluster, &mut player, seed).await?;
-    // The thread that collects the output may be a moment late.
-    tokio::time::sleep(Duration::from_millis(200)).await;
-    let mut outcomes = outcome::read(&suite.name, &player.lines());
+    let mut outcomes = outcome::read(&suite.name, &player.lines_to_end());
     for (name, outcome) in &mut outcomes {
         if *outcome == Outcome::Passed {
             *outcome = compare_with_recording(suite, out.path(), name.trim_start_matches(&prefix))?;
         }
     }
-    Ok(Killed { outcomes, kills })
+    Ok(Killed {
+        outcomes,
+        kills,
+        retries: player.lines_with("RETRIED "),
+    })
 }
 
 /// Kills leaders until the player ends. Returns the number of kills.

@@ -59,8 +59,6 @@ pub struct Verdict {
     pub skipped: usize,
     /// Names that failed and are in no list.
     pub unexpected: Vec<String>,
-    /// Names that passed only at the second attempt.
-    pub second_try: Vec<String>,
     /// Names that passed although a list contains them.
     pub better: Vec<String>,
 }
@@ -99,8 +97,11 @@ impl Verdict {
         for name in &self.better {
             line(format!("excepted, but passes: {name}"));
         }
-        for name in &self.second_try {
-            line(format!("passed at the second try: {name}"));
+        if self.skipped > 0 {
+            line(format!(
+                "SKIPPED the recordings of known differences: {} cases in later.txt and known_gaps.txt",
+                self.skipped
+            ));
         }
         for name in &self.unexpected {
             line(format!("{name} ... FAILED"));
@@ -114,7 +115,7 @@ impl Verdict {
             "FAILED"
         };
         line(format!(
-            "test result: {word}. {} passed; {} failed; excepted: {} of later issues, {} known gaps, \
+            "test result: {word}. {} passed; {} failed; excepted: {} not built yet, {} known gaps, \
              {} not tried; {} excepted ones pass",
             self.passed,
             self.unexpected.len(),

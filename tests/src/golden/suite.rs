@@ -10,8 +10,6 @@ use std::time::Duration;
 
 /// Limit of a suite. It takes one to three minutes, so a longer run hangs.
 const LIMIT: Duration = Duration::from_mins(15);
-/// Limit of failures that are tried again. A busy machine alone causes fewer.
-const SECOND_TRIES_MAX: usize = 40;
 
 /// A folder with a runner, `run.py`.
 #[derive(Debug, Clone)]
@@ -25,6 +23,26 @@ pub struct Suite {
 }
 
 impl Suite {
+    /// Returns a suite below the folder `golden`.
+    ///
+    /// # Errors
+    /// [`Error::Program`] when the folder lacks the suite.
+    pub fn open(golden: &Path, name: &str, python: &Path) -> Result<Self, Error> {
+        let folder = golden.join(name);
+        if !folder.join("run.py").is_file() {
+            let why = format!(
+                "the suite {name} is missing: {} has no run.py",
+                folder.display()
+            );
+            return Err(Error::Program(why));
+        }
+        Ok(Self {
+            name: name.to_owned(),
+            folder,
+            python: python.to_owned(),
+        })
+    }
+
     /// Returns the names that match the patterns and have a recording. Without patterns, all names
     /// match.
     ///
@@ -55,32 +73,33 @@ impl Suite {
                 names.push(format!("{}/{name}", self.name));
             }
         }
+        if names.is_empty() && patterns.is_empty() {
+            return Err(Error::Program(format!("the suite {} is empty", self.name)));
+        }
         Ok(names)
     }
 
-    /// Plays the scenarios with these names.
+    /// Plays the scenarios with these names, each once.
     ///
     /// # Errors
     /// [`Error`] when the runner can't be started, hangs, or prints nothing.
-    pub async fn play(
-        &self,
-        address: &str,
-        names: &[String],
-        tries: Tries,
-    ) -> Result<Outcomes, Error> {
-        let prefix = format!("{}/", self.name);
-        let names = names.iter().filter_map(|name| name.strip_prefix(&prefix));
-        let mut args = vec!["--address".to_owned(), address.to_owned()];
-        if tries == Tries::Two {
-            args.extend(["--retries", "1", "--jobs", "8"].map(str::to_owned));
+    pub async fn play(&self, address: &str, names: &[String]) -> Result<Outcomes, Error> {
+        if names.is_empty() {
+            return Ok(Outcomes::new());
         }
+        let prefix = format!("{}/", self.name);
+        let patterns = names.iter().filter_map(|name| name.strip_prefix(&prefix));
+        let mut args = vec!["--address".to_owned(), address.to_owned()];
         // A pattern also matches parts of names. Additional scenarios do no harm.
-        args.extend(names.map(str::to_owned));
+        args.extend(patterns.map(str::to_owned));
         let (lines, code) = self.run(&args).await?;
-        let outcomes = outcome::read(&self.name, &lines);
+        let mut outcomes = outcome::read(&self.name, &lines);
         // The exit code 1 means that some scenarios failed.
         if matches!(code, Some(0 | 1)) && !outcomes.is_empty() {
-            return Ok(outcomes);
+            let silent = || Outcome::Failed("  the runner printed no result\n".to_owned());
+            let result =
+                |name: &String| (name.clone(), outcomes.remove(name).unwrap_or_else(silent));
+            return Ok(names.iter().map(result).collect());
         }
         Err(self.runner_error(&lines, code))
     }
@@ -94,29 +113,6 @@ impl Suite {
         ))
     }
 
-    /// Plays unexpected failures again, because a busy machine may have caused them. Returns the
-    /// names that pass at this attempt.
-    pub async fn play_again(
-        &self,
-        address: &str,
-        failed: &[String],
-        outcomes: &mut Outcomes,
-    ) -> Result<Vec<String>, Error> {
-        if failed.is_empty() || failed.len() > SECOND_TRIES_MAX {
-            return Ok(Vec::new());
-        }
-        let again = self.play(address, failed, Tries::One).await?;
-        let passed: Vec<String> = failed
-            .iter()
-            .filter(|name| again.get(*name) == Some(&Outcome::Passed))
-            .cloned()
-            .collect();
-        for name in &passed {
-            outcomes.insert(name.clone(), Outcome::Passed);
-        }
-        Ok(passed)
-    }
-
     async fn run(&self, args: &[String]) -> Result<(Vec<String>, Option<i32>), Error> {
         let mut command = Command::new(&self.python);
         command
@@ -128,24 +124,16 @@ impl Suite {
             .env("PYTHONUNBUFFERED", "1");
         let mut runner = Program::start(&self.name, &mut command)?;
         let ended = runner.wait(LIMIT).await;
-        // The thread that collects the output may be a moment late.
-        tokio::time::sleep(Duration::from_millis(200)).await;
-        let lines = runner.lines();
+        let lines = match ended {
+            Ok(_) => runner.lines_to_end(),
+            Err(_) => runner.lines(),
+        };
         let status = ended.map_err(|error| {
             let last = lines.len().saturating_sub(20);
             Error::TimedOut(format!("{error}:\n{}", lines[last..].join("\n")))
         })?;
         Ok((lines, status.code()))
     }
-}
-
-/// How many attempts the runner makes.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Tries {
-    /// One attempt. [`Suite::play_again`] reports which names need a second one.
-    One,
-    /// Two attempts, and more scenarios at the same time: for expected failures, which mostly wait.
-    Two,
 }
 
 /// The recordings of the groups that were used so far.
@@ -173,15 +161,33 @@ impl Recorded {
     }
 }
 
-/// Returns the suites below a folder, or none if the folder does not exist.
-#[must_use]
-pub fn suites(golden: &Path, python: &Path) -> Vec<Suite> {
-    let suite = |name: &str| Suite {
-        name: name.to_owned(),
-        folder: golden.join(name),
-        python: python.to_owned(),
-    };
-    let mut suites = vec![suite("histories"), suite("probes")];
-    suites.retain(|suite| suite.folder.join("run.py").is_file());
-    suites
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Returns a suite whose runner is a shell script.
+    fn suite(golden: &Path, script: &str) -> Suite {
+        std::fs::create_dir(golden.join("s")).unwrap();
+        std::fs::write(golden.join("s/run.py"), script).unwrap();
+        Suite::open(golden, "s", Path::new("sh")).unwrap()
+    }
+
+    #[test]
+    fn a_missing_suite_is_an_error() {
+        let golden = tempfile::tempdir().unwrap();
+        let error = Suite::open(golden.path(), "probes", Path::new("sh")).unwrap_err();
+        assert!(error.to_string().contains("probes is missing"), "{error}");
+    }
+
+    #[tokio::test]
+    async fn a_case_that_the_runner_leaves_out_fails() {
+        let golden = tempfile::tempdir().unwrap();
+        let suite = suite(golden.path(), "echo ok a; exit 1");
+        let outcomes = suite
+            .play("", &["s/a", "s/b"].map(str::to_owned))
+            .await
+            .unwrap();
+        assert_eq!(outcomes["s/a"], Outcome::Passed);
+        assert_ne!(outcomes["s/b"], Outcome::Passed);
+    }
 }

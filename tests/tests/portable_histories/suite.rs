@@ -1,25 +1,13 @@
-//! Compares the histories with the normalisation of the recorded suite, if that is available. It is
-//! outside of the repository, as for `cargo xtask golden`.
+//! Compares the histories with the normalisation of the recorded suite.
 
 use crate::{Recorded, SDKS};
-use std::path::{Path, PathBuf};
 use std::time::Duration;
 use steadfast_tests::program::Program;
 use steadfast_tests::sdk;
-use steadfast_tests::skipped::report_skipped;
 
 const LIMIT: Duration = Duration::from_secs(60);
-
-/// Returns the folder of `normalise.py`. Prints a line if there is none.
-fn suite() -> Option<PathBuf> {
-    let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../shared/golden/histories");
-    if folder.join("normalise.py").is_file() {
-        return Some(folder);
-    }
-    let why = "the comparison of histories in the suite's form: it is not at";
-    report_skipped(&format!("{why} {}", folder.display()));
-    None
-}
+/// The folder of `normalise.py`.
+const SUITE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/golden/histories");
 
 /// Removes the run id of a cancelled child from a line; `normal.rs` gives the reason.
 fn without_child(line: &str) -> String {
@@ -34,9 +22,6 @@ fn without_child(line: &str) -> String {
 /// Returns the differences between Python's histories and the others in the suite's normalised text.
 /// The histories are ordered by program, then by SDK.
 pub(crate) async fn differences(programs: &[Vec<Vec<Recorded>>]) -> Vec<String> {
-    let Some(suite) = suite() else {
-        return Vec::new();
-    };
     let folder = tempfile::tempdir().unwrap();
     for (number, all) in programs.iter().enumerate() {
         for (name, recorded) in SDKS.iter().zip(all) {
@@ -49,7 +34,7 @@ pub(crate) async fn differences(programs: &[Vec<Vec<Recorded>>]) -> Vec<String> 
         }
     }
     let mut command = sdk::python("portable_suite.py").unwrap();
-    command.arg(suite).arg(folder.path());
+    command.arg(SUITE).arg(folder.path());
     let mut program = Program::start("portable_suite", &mut command).unwrap();
     program.wait_for_line("DONE 3", LIMIT).await.unwrap();
     let [ours, python, typescript] = SDKS.map(|name| {

@@ -1,7 +1,6 @@
 //! `cargo xtask golden`: replays recordings of a Temporal server against three nodes.
 
-use crate::jepsen::SKIPPED;
-use crate::program::cargo;
+use crate::program::{cargo, run_command};
 use crate::{root, say, sdks, target_dir};
 use std::path::{Path, PathBuf};
 use std::process::Command;
@@ -14,9 +13,12 @@ pub(crate) struct GoldenArgs {
     /// Run only scenarios whose names contain this text or match this glob
     #[arg(long)]
     filter: Vec<String>,
-    /// Read the recordings in this folder instead of `../shared/golden`
+    /// Read the recordings in this folder instead of `tests/golden`
     #[arg(long)]
     golden: Option<PathBuf>,
+    /// Record the Temporal server at this address instead; the suite may also be `presence`
+    #[arg(long, value_name = "ADDRESS", conflicts_with_all = ["all", "shrink", "leader_kills"])]
+    record: Option<String>,
     /// Also run the scenarios that may fail
     #[arg(long)]
     all: bool,
@@ -39,19 +41,14 @@ pub(crate) struct GoldenArgs {
 
 /// Installs, builds, and plays.
 pub(crate) fn run(args: &GoldenArgs) -> Result<(), String> {
-    let beside = root().join("../shared/golden");
-    let golden = args.golden.clone().unwrap_or(beside);
-    if !golden.join("histories/run.py").is_file() {
-        say(&format!(
-            "{SKIPPED} the golden suites: they are not at {}",
-            golden.display()
-        ));
-        return match args.golden {
-            Some(_) => Err("no golden suites there".into()),
-            None => Ok(()),
-        };
-    }
+    let golden = args
+        .golden
+        .clone()
+        .unwrap_or_else(|| root().join("tests/golden"));
     sdks::install()?;
+    if let Some(address) = &args.record {
+        return record(args, &golden, address);
+    }
     if !args.no_build {
         cargo("build --quiet --locked -p steadfast -p steadfast-tests --bins")?;
     }
@@ -95,5 +92,24 @@ pub(crate) fn run(args: &GoldenArgs) -> Result<(), String> {
     if status.success() {
         return Ok(());
     }
-    Err("the server differs from the recordings".into())
+    Err("the server differs from the recordings, or a suite did not run".into())
+}
+
+/// Replaces the recordings with the answers of a real server.
+fn record(args: &GoldenArgs, golden: &Path, address: &str) -> Result<(), String> {
+    let suites = match &args.suite {
+        Some(suite) => vec![suite.as_str()],
+        None => vec!["histories", "probes", "presence"],
+    };
+    suites.into_iter().try_for_each(|suite| {
+        let mut command = Command::new(target_dir().join("sdk/python/bin/python"));
+        command
+            .arg(golden.join(suite).join("run.py"))
+            .args(["--record", "--address", address])
+            .args(&args.filter);
+        run_command(
+            command,
+            &format!("the suite {suite} was not recorded whole"),
+        )
+    })
 }

@@ -1,0 +1,15 @@
+"""An activity that was asked to cancel may still complete."""
+
+from harness import Ctx, Outcome, c_activity, c_cancel_activity, c_complete
+
+
+async def run(ctx: Ctx) -> Outcome:
+    raw = ctx.raw
+    main = await raw.start()
+    await raw.step(c_activity(ctx, "stubborn", start_to_close=30))
+    task = await raw.poll_activity()
+    await raw.signal(main, "go")
+    await raw.step(c_cancel_activity(5))
+    await raw.complete_activity(task, "finished anyway")
+    await raw.step(c_complete())
+    return [("main", main)]

@@ -38,7 +38,7 @@ use tokio::sync::OnceCell;
 /// The SDKs. Their namespaces have the same names.
 const SDKS: [&str; 3] = ["rust", "python", "typescript"];
 /// The variable with the address of another server, which is tested instead of Steadfast.
-const SERVER_ADDRESS_VARIABLE: &str = "TEMPORAL_ADDRESS";
+const SERVER_ADDRESS_VARIABLE: &str = "XTASK_REAL_SERVER";
 /// Limit for all programs of one SDK. They take a few seconds.
 const LIMIT: Duration = Duration::from_secs(120);
 
@@ -115,7 +115,7 @@ async fn wait_for_done(mut program: Program, count: usize) {
     assert_eq!(line, format!("DONE {count}"));
 }
 
-/// Starts three nodes, or uses the server at `TEMPORAL_ADDRESS`, where `cargo xtask temporal` starts
+/// Starts three nodes, or uses the server at `XTASK_REAL_SERVER`, where `cargo xtask temporal` starts
 /// a real Temporal server.
 async fn start_server() -> (Option<Cluster>, Vec<String>) {
     if let Ok(elsewhere) = std::env::var(SERVER_ADDRESS_VARIABLE) {

@@ -1,5 +1,5 @@
 //! Tests the schedules of the SDK's client on Steadfast, or on the Temporal server at
-//! `TEMPORAL_ADDRESS`, which `cargo xtask temporal` starts.
+//! `XTASK_REAL_SERVER`, which `cargo xtask temporal` starts.
 
 #![expect(clippy::unwrap_used, reason = "a failing step of a test ends it")]
 
@@ -26,7 +26,7 @@ async fn report(of: String) -> Result<String> {
 
 #[tokio::test]
 async fn a_client_creates_changes_triggers_and_deletes_schedules() {
-    if let Ok(elsewhere) = std::env::var("TEMPORAL_ADDRESS") {
+    if let Ok(elsewhere) = std::env::var("XTASK_REAL_SERVER") {
         return try_schedules(elsewhere, "rust").await;
     }
     let cluster = Cluster::start(1).await.unwrap();

@@ -32,7 +32,7 @@ pub(crate) fn run() -> Result<(), String> {
     tests
         .args(["test", "--locked", "--workspace"])
         .args(["--test", "portable_histories", "--test", "schedules"])
-        .env("TEMPORAL_ADDRESS", address)
+        .env("XTASK_REAL_SERVER", address)
         .current_dir(root());
     let tested = match address.is_empty() {
         true => Err("the Temporal server does not serve".into()),

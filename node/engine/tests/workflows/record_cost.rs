@@ -8,7 +8,9 @@ use steadfast_engine::mutation::{Mutation, ProposalId, Proposed};
 use steadfast_engine::tables::Record;
 use steadfast_proto::temporal::workflowservice::v1 as wire;
 
-const ROUNDS: u32 = 50_000;
+const ROUNDS: u32 = 2_000;
+/// Each mutation copies the record. Above this size, a split into two records may pay.
+const RECORD_BYTES_MAX: u64 = 2_048;
 
 fn average(mut step: impl FnMut()) -> Duration {
     let begun = Instant::now();
@@ -18,12 +20,9 @@ fn average(mut step: impl FnMut()) -> Duration {
     begun.elapsed() / ROUNDS
 }
 
-/// Prints the times, if `RECORD_COST` is set.
+/// Also prints the times.
 #[test]
-fn the_record_of_a_run_takes_a_small_part_of_a_mutation() {
-    if std::env::var_os("RECORD_COST").is_none() {
-        return;
-    }
+fn the_record_of_a_run_stays_small() {
     let mut world = World::new();
     world.start();
     world.signal("first").unwrap();
@@ -51,4 +50,5 @@ fn the_record_of_a_run_takes_a_small_part_of_a_mutation() {
     let encoded = average(|| drop(black_box(bincode::serialize(&record).unwrap())));
     let bytes = bincode::serialized_size(&record).unwrap();
     println!("apply {applied:?}, copy {copied:?}, encode {encoded:?}, record of {bytes} bytes");
+    assert!(bytes <= RECORD_BYTES_MAX, "{bytes} bytes");
 }

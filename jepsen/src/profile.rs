@@ -23,6 +23,16 @@ pub struct Profile {
     pub lasts: Duration,
 }
 
+impl Profile {
+    /// Returns one quarter of the seeds, numbered from 1 to 4, or all seeds.
+    #[must_use]
+    pub fn quarter(&self, quarter: Option<u64>) -> Range<u64> {
+        let Range { start, end } = self.seeds;
+        let border = |quarter: u64| start + (end - start) * quarter / 4;
+        quarter.map_or(start..end, |quarter| border(quarter - 1)..border(quarter))
+    }
+}
+
 /// The first seed after those that CI runs.
 const AFTER_CI: u64 = 101;
 
@@ -199,6 +209,12 @@ impl Totals {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn the_quarters_of_a_series_hold_each_seed_once() {
+        let seeds = (1..=4).flat_map(|quarter| PROCESSES_NIGHTLY.quarter(Some(quarter)));
+        assert!(seeds.eq(PROCESSES_NIGHTLY.seeds));
+    }
 
     fn done(seed: u64, verdict: Verdict) -> Done {
         Done {

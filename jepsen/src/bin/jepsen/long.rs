@@ -26,7 +26,9 @@ pub(crate) fn run(arguments: &Arguments, folder: &Path) -> Result<bool, String> 
     let stop = Arc::new(AtomicBool::new(false));
     let stops = stop.clone();
     stop::on_signal(move || stops.store(true, Ordering::Relaxed));
-    let left = PROCESSES_NIGHTLY.seeds.filter(|seed| !known.contains(seed));
+    let left = PROCESSES_NIGHTLY
+        .quarter(arguments.quarter)
+        .filter(|seed| !known.contains(seed));
     for seed in left.take(arguments.most.unwrap_or(usize::MAX)) {
         let out = folder.join(format!("seed-{seed}"));
         // The folder may be left from a start that was killed.

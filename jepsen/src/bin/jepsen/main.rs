@@ -45,6 +45,9 @@ struct Arguments {
     /// Keep the progress of the series and the folders of failed runs here
     #[arg(long, requires = "profile")]
     folder: Option<PathBuf>,
+    /// Run only this quarter of the series, from 1 to 4
+    #[arg(long, requires = "profile", value_parser = clap::value_parser!(u64).range(1..=4))]
+    quarter: Option<u64>,
     /// Stop after this many runs of the series
     #[arg(long, requires = "profile")]
     most: Option<usize>,

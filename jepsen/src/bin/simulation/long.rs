@@ -16,7 +16,7 @@ const OF_A_PROCESS: u64 = 100;
 /// Continues the series and prints the results of all its seeds. Returns whether all guarantees held.
 pub(crate) fn run(arguments: &Arguments, folder: &Path) -> Result<bool, String> {
     let mut progress = Progress::open(folder).map_err(|error| error.to_string())?;
-    let mut seeds = arguments.these(SIMULATION_NIGHTLY.seeds);
+    let mut seeds = arguments.these(SIMULATION_NIGHTLY.quarter(arguments.quarter));
     seeds.done = progress.known();
     seeds.most = seeds.most.min(OF_A_PROCESS);
     let stop = seeds.stop.clone();

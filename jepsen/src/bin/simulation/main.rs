@@ -36,6 +36,9 @@ struct Arguments {
     /// Keep the progress of the series in this folder
     #[arg(long, requires = "profile")]
     folder: Option<std::path::PathBuf>,
+    /// Run only this quarter of the series, from 1 to 4
+    #[arg(long, requires = "profile", value_parser = clap::value_parser!(u64).range(1..=4))]
+    quarter: Option<u64>,
     /// Stop after this many seeds of the series
     #[arg(long, requires = "profile")]
     most: Option<u64>,

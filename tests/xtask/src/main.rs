@@ -16,6 +16,7 @@ mod program;
 mod release;
 mod released;
 mod run_tests;
+mod scripts;
 mod sdks;
 mod simulation;
 mod steps;
@@ -43,14 +44,7 @@ struct Xtask {
 #[derive(Debug, Subcommand)]
 enum Command {
     /// Run everything that must pass: format, lints, licences and all tests
-    Test {
-        /// Leave out the official SDKs, real processes and real faults
-        #[arg(long)]
-        quick: bool,
-        /// Add what takes hours: an upgrade from each release, thousands of seeds, planted bugs
-        #[arg(long, conflicts_with = "quick")]
-        long: bool,
-    },
+    Test(steps::TestArgs),
     /// Run all tests except those in documents, two programs at a time
     RunTests,
     /// Check format, lints, licences and pinned versions
@@ -140,11 +134,13 @@ enum Command {
     Temporal,
     /// Check the licence of each dependency, and the pinned versions
     CheckLicences,
+    /// Check Python, TypeScript and the hosted workflows
+    CheckScripts,
 }
 
 fn main() -> ExitCode {
     let result = match Xtask::parse().command {
-        Command::Test { quick, long } => steps::test(quick, long),
+        Command::Test(args) => steps::test(&args),
         Command::RunTests => run_tests::run(),
         Command::Lint => steps::lint(),
         Command::Fix => steps::fix(),
@@ -193,6 +189,7 @@ fn main() -> ExitCode {
         Command::Sdks => sdks::install(),
         Command::Temporal => temporal::run(),
         Command::CheckLicences => licences::check(),
+        Command::CheckScripts => scripts::check(),
     };
     match result {
         Ok(()) => ExitCode::SUCCESS,

@@ -45,7 +45,7 @@ fn install_sdks() -> Result<(), String> {
     let folder = target_dir().join("sdk");
     let typescript = folder.join("typescript");
     copy_files(&sources.join("typescript"), &typescript)?;
-    install_command(&folder)?;
+    install_program("temporal", COMMAND)?;
     let requirements = sources.join("python/requirements.txt");
     let lock = sources.join("typescript/package-lock.json");
     let wanted = [read(&requirements)?, read(&lock)?].concat();
@@ -69,15 +69,21 @@ fn install_sdks() -> Result<(), String> {
     fs::write(&stamp, wanted).map_err(|error| fault(&stamp, &error))
 }
 
-/// Installs Temporal's own command line from conda-forge. Without `micromamba`, its tests are
-/// skipped.
-fn install_command(folder: &Path) -> Result<(), String> {
-    let place = folder.join("temporal");
-    let has_micromamba = Command::new("micromamba").arg("--version").output().is_ok();
-    if place.join("bin/temporal").exists() || !has_micromamba {
-        return Ok(());
+/// Installs a package of conda-forge, and returns its program. Returns `None` without `micromamba`.
+pub(crate) fn install_program(name: &str, package: &str) -> Result<Option<PathBuf>, String> {
+    let place = target_dir().join("sdk").join(name);
+    let program = place.join("bin").join(name);
+    if program.exists() {
+        return Ok(Some(program));
     }
-    say("installing Temporal's command line ...");
+    if Command::new("micromamba")
+        .arg("--version")
+        .output()
+        .is_err()
+    {
+        return Ok(None);
+    }
+    say(&format!("installing {package} ..."));
     let args: [&OsStr; 8] = [
         "create".as_ref(),
         "--quiet".as_ref(),
@@ -86,9 +92,9 @@ fn install_command(folder: &Path) -> Result<(), String> {
         place.as_os_str(),
         "--channel".as_ref(),
         "conda-forge".as_ref(),
-        COMMAND.as_ref(),
+        package.as_ref(),
     ];
-    run(folder, "micromamba", args)
+    run(&root(), "micromamba", args).map(|()| Some(program))
 }
 
 /// Installs packages into the virtual environment.
@@ -175,7 +181,7 @@ fn copy_files(from: &Path, to: &Path) -> Result<(), String> {
     Ok(())
 }
 
-fn files(folder: &Path) -> Result<Vec<PathBuf>, String> {
+pub(crate) fn files(folder: &Path) -> Result<Vec<PathBuf>, String> {
     let entries = fs::read_dir(folder).map_err(|error| fault(folder, &error))?;
     let mut found: Vec<PathBuf> = entries.flatten().map(|entry| entry.path()).collect();
     found.retain(|path| path.is_file());

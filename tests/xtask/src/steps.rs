@@ -1,14 +1,55 @@
 //! The commands that must pass before a commit.
 
 mod run;
+mod tally;
 
 use crate::program::run_in;
-use crate::{root, target_dir};
-use run::{Step, step};
+use crate::{root, say, target_dir};
+use run::{Step, program_step, select, step};
 use std::process::Command;
 
+/// The steps to run, and the skips to accept.
+#[derive(Debug, clap::Args)]
+pub(crate) struct TestArgs {
+    /// Leave out the official SDKs, real processes and real faults
+    #[arg(long)]
+    quick: bool,
+    /// Add what takes hours: an upgrade from each release, thousands of seeds, planted bugs
+    #[arg(long, conflicts_with = "quick")]
+    long: bool,
+    /// Run only the steps whose names begin with this text; repeat for more
+    #[arg(long, value_name = "STEP")]
+    only: Vec<String>,
+    /// List the steps with their commands, and run none
+    #[arg(long)]
+    list: bool,
+    /// Use this seed instead of the one from the commit's hash
+    #[arg(long, value_parser = clap::value_parser!(u64).range(..SEEDS))]
+    seed: Option<u64>,
+    /// Fail if anything is skipped
+    #[arg(long)]
+    deny_skips: bool,
+    /// With --deny-skips: accept the skips that begin with this text; repeat for more
+    #[arg(long, value_name = "TEXT", requires = "deny_skips")]
+    allow_skip: Vec<String>,
+}
+
 /// Runs all checks and tests.
-pub(crate) fn test(quick: bool, long: bool) -> Result<(), String> {
+pub(crate) fn test(args: &TestArgs) -> Result<(), String> {
+    // Without git, the seed is always the same.
+    let commit = run_in(&root(), "git", &["rev-parse", "HEAD"]).unwrap_or_default();
+    let seed = args.seed.unwrap_or_else(|| seed_of(commit.trim()));
+    let steps = select(test_steps(args.quick, args.long, seed)?, &args.only)?;
+    if args.list {
+        steps.iter().for_each(|step| say(&step.describe()));
+        return Ok(());
+    }
+    say(&format!("--seed {seed} repeats the seeds of this run"));
+    let allowed = args.deny_skips.then_some(args.allow_skip.as_slice());
+    run::run(&steps, &target_dir().join("xtask"), allowed)
+}
+
+fn test_steps(quick: bool, long: bool, seed: u64) -> Result<Vec<Step>, String> {
     let mut steps = lint_steps();
     // Checked alone, so that no other crate's features hide a forbidden import.
     steps.push(step(
@@ -18,7 +59,7 @@ pub(crate) fn test(quick: bool, long: bool) -> Result<(), String> {
     if !quick {
         // Runs this program directly, because cargo would wait for the other cargo.
         let own = std::env::current_exe().map_err(|error| error.to_string())?;
-        let sdks = step("official SDKs", &format!("{} sdks", own.display()));
+        let sdks = program_step("official SDKs", &own, "sdks");
         steps.push(sdks.beside());
     }
     // One build of the whole workspace: one feature set, so nothing is built twice.
@@ -33,85 +74,86 @@ pub(crate) fn test(quick: bool, long: bool) -> Result<(), String> {
     } else {
         steps.push(step("build of all tests", build));
         steps.push(step("all tests", "cargo xtask run-tests"));
-        let ruff = target_dir().join("sdk/python/bin/ruff");
-        let python = format!("{} check tests/sdk/python", ruff.display());
-        steps.push(step("Python programs", &python));
         let documents = "cargo test --locked --workspace --doc --no-fail-fast";
         steps.push(step("code in documents", documents));
+        steps.push(step("scripts and workflows", "cargo xtask check-scripts"));
         // The build of all tests has built this program.
         let demo = target_dir().join("debug/steadfast");
-        steps.push(step("demo", &format!("{} demo", demo.display())));
+        steps.push(program_step("demo", &demo, "demo"));
         let example = "cargo xtask example --no-build";
         steps.push(step("an example", &format!("{example} travel_saga")));
-        steps.extend(share_steps(long, commit_number()));
+        steps.extend(seeded_steps(long, seed));
         steps.extend(jepsen_steps());
         steps.push(lost_majority_step());
-        steps.extend(torture_steps());
+        // Requires no particular fault, so any seed will do.
+        let chaos = format!("cargo xtask chaos --no-build --seed {seed}");
+        steps.push(step("real faults: chaos", &chaos).beside());
+        steps.extend(torture_steps(seed));
         // The build of all tests has built these programs, with the same features.
         steps.push(step("golden suites", "cargo xtask golden --no-build"));
         let kills = "cargo xtask golden --no-build --leader-kills --draw 30";
         steps.push(step("golden histories under leader kills", kills));
+        let lockstep = "cargo xtask lockstep --no-build --stable --where-possible";
+        steps.push(step("lockstep", lockstep));
         // Runs last, because its builds replace those of this workspace.
         steps.push(step("programs of the releases", "cargo xtask released"));
     }
     if long {
         steps.extend(long_steps());
     }
-    run(&steps)
+    Ok(steps)
 }
 
-/// Long test suites. CI runs a different share of them for each commit, and `--long` runs all.
-fn share_steps(long: bool, commit: u64) -> Vec<Step> {
-    const SEEDS: u64 = 100;
-    let first = 1 + commit % (SEEDS - SEEDS_PER_COMMIT + 1);
-    let (seeds, mutations) = match long {
-        true => (1..=SEEDS, 1_000_000),
-        false => (first..=first + SEEDS_PER_COMMIT - 1, 300_000),
+/// The model check and the simulator. Fixed seeds show regressions, and new seeds find new faults.
+fn seeded_steps(long: bool, seed: u64) -> Vec<Step> {
+    let (fixed, mutations) = match long {
+        true => (100, 1_000_000),
+        false => (30, 300_000),
     };
-    let (first, last) = (seeds.start(), seeds.end());
-    let model = format!("cargo xtask model-check --mutations {mutations} --seed {first}");
-    let simulation = format!(
-        "cargo xtask sim --no-build --seeds {first}..{} --ticks 60",
-        last + 1
-    );
+    let simulate = |first: u64, count: u64| {
+        format!(
+            "cargo xtask sim --no-build --seeds {first}..{} --ticks 60",
+            first + count
+        )
+    };
+    let model = format!("cargo xtask model-check --mutations {mutations} --seed {seed}");
     vec![
         step("model check", &model),
-        step(
-            &format!("simulation of the seeds {first} to {last}"),
-            &simulation,
-        ),
+        step("simulation: fixed seeds", &simulate(1, fixed)),
+        step("simulation: new seeds", &simulate(seed, 10)),
     ]
 }
 
-/// Number of simulator seeds that CI runs.
-const SEEDS_PER_COMMIT: u64 = 40;
+/// Seeds stay below this prime, so that programs can add to them and people can type them.
+const SEEDS: u64 = 4_294_967_291;
 
-/// Returns a number that differs between commits.
-fn commit_number() -> u64 {
-    let hash = run_in(&root(), "git", &["rev-parse", "--short=8", "HEAD"]);
-    // Without git, the number is always 0.
-    u64::from_str_radix(hash.unwrap_or_default().trim(), 16).unwrap_or_default()
+/// Returns a seed that depends on each digit of a commit's hash.
+fn seed_of(hash: &str) -> u64 {
+    let digits = hash.chars().filter_map(|digit| digit.to_digit(16));
+    digits.fold(1_000, |seed, digit| (seed * 16 + u64::from(digit)) % SEEDS)
 }
 
 fn run(steps: &[Step]) -> Result<(), String> {
-    run::run(steps, &target_dir().join("xtask"))
+    run::run(steps, &target_dir().join("xtask"), None)
 }
 
-/// Tests that find rare faults and take a night.
+/// Tests that find rare faults and take a night. Each builds its own programs, and is a job of
+/// `.github/workflows/long.yml`.
 fn long_steps() -> Vec<Step> {
-    vec![
+    let mut steps = vec![
         step("upgrade from each release", "cargo xtask upgrade"),
         step("use from outside", "cargo xtask outside"),
-        step(
-            "nightly simulation",
-            "cargo xtask sim --profile nightly --release",
-        ),
-        step(
-            "nightly real faults",
-            "cargo xtask jepsen --profile nightly",
-        ),
+        step("packages", "cargo xtask dist"),
+        step("Raft pitfalls", "cargo xtask pitfalls"),
         step("planted bugs", "cargo xtask plant"),
-    ]
+    ];
+    for (name, command) in [("simulation", "sim --release"), ("real faults", "jepsen")] {
+        steps.extend((1..=4).map(|quarter| {
+            let command = format!("cargo xtask {command} --profile nightly --quarter {quarter}");
+            step(&format!("nightly {name} {quarter}"), &command)
+        }));
+    }
+    steps
 }
 
 /// Runs of one minute with real processes, in which all faults must happen. Every machine can do
@@ -159,19 +201,19 @@ fn jepsen_steps() -> Vec<Step> {
 fn lost_majority_step() -> Step {
     step(
         "real faults: lost majority",
-        "cargo xtask jepsen --no-build --nemesis kill-leader,lost-majority \
+        "cargo xtask jepsen --no-build --where-possible --nemesis kill-leader,lost-majority \
          --require lost-majority --time-limit 15 --seed 1",
     )
 }
 
 /// Power cuts under the storage code, and a planted bug that they must find.
-fn torture_steps() -> Vec<Step> {
-    let torture = "cargo xtask torture --no-build --where-possible --seed 1 --cuts";
-    let planted = format!("{torture} 20 --plant delta_not_synced");
+fn torture_steps(seed: u64) -> Vec<Step> {
+    let torture = "cargo xtask torture --no-build --where-possible --cuts 20";
+    let planted = format!("{torture} --seed 1 --plant delta_not_synced");
     vec![
         step(
-            "20 power cuts of the storage room",
-            &format!("{torture} 20"),
+            "power cuts of the storage room",
+            &format!("{torture} --seed {seed}"),
         ),
         step("power cuts find a planted bug", &planted),
     ]
@@ -247,13 +289,28 @@ pub(crate) fn fix() -> Result<(), String> {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use std::collections::BTreeSet;
 
     #[test]
-    fn each_commit_takes_a_share_of_the_seeds() {
-        let name = |long, commit| share_steps(long, commit)[1].name().to_owned();
-        assert_eq!(name(false, 0), "simulation of the seeds 1 to 40");
-        assert_eq!(name(false, 60), "simulation of the seeds 61 to 100");
-        assert_eq!(name(false, 61), name(false, 0));
-        assert_eq!(name(true, 7), "simulation of the seeds 1 to 100");
+    fn each_digit_of_the_hash_changes_the_seed() {
+        let hash = |at| format!("{}e{}", "f".repeat(at), "f".repeat(39 - at));
+        let seeds: BTreeSet<u64> = (0..40).map(|at| seed_of(&hash(at))).collect();
+        assert_eq!(seeds.len(), 40);
+        let steps = seeded_steps(false, 7_000);
+        assert!(steps[1].describe().contains(" 1..31 "));
+        assert!(steps[2].describe().contains(" 7000..7010 "));
+    }
+
+    #[test]
+    fn each_long_step_is_a_hosted_job() {
+        let workflow = include_str!("../../../.github/workflows/long.yml");
+        let lines = workflow
+            .lines()
+            .map(str::trim)
+            .skip_while(|line| *line != "step:");
+        let jobs = lines.skip(1).map_while(|line| line.strip_prefix("- "));
+        let jobs: Vec<String> = jobs.map(str::to_owned).collect();
+        let selected = select(long_steps(), &jobs).expect("each job is a step");
+        assert_eq!([jobs.len(), selected.len()], [long_steps().len(); 2]);
     }
 }

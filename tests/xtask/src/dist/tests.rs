@@ -51,7 +51,9 @@ fn a_static_program_resolves_names_without_the_machine_s_modules() {
     let machine = tempfile::tempdir().expect("a folder");
     let machine = machine.path();
     if let Err(why) = run_in(machine, "unshare", &["--map-root-user", "--net", "true"]) {
-        say(&format!("{SKIPPED} names in a static program: {why}"));
+        say(&format!(
+            "{SKIPPED} the test of names in a static program: {why}"
+        ));
         return;
     }
     fs::create_dir(machine.join("etc")).expect("a folder");

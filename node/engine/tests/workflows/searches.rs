@@ -11,8 +11,11 @@ use steadfast_engine::read::namespace;
 use steadfast_engine::read::visibility::{Filter, Statement, keyword_payload, slice};
 use steadfast_engine::tables::{Changes, Key, keys};
 use steadfast_engine::{ENGINE_VERSION, OLDEST_ENGINE_VERSION, Reply, Tables, Timestamp};
-use steadfast_proto::temporal::command::v1::UpsertWorkflowSearchAttributesCommandAttributes;
 use steadfast_proto::temporal::command::v1::command::Attributes as CommandAttributes;
+use steadfast_proto::temporal::command::v1::{
+    ContinueAsNewWorkflowExecutionCommandAttributes,
+    UpsertWorkflowSearchAttributesCommandAttributes,
+};
 use steadfast_proto::temporal::common::v1::{Payload, SearchAttributes, WorkflowExecution};
 use steadfast_proto::temporal::enums::v1::{CommandType, IndexedValueType};
 use steadfast_proto::temporal::workflowservice::v1 as wire;
@@ -323,4 +326,27 @@ fn executions_of_10001_types_are_counted_by_their_rows() {
     }
     assert_eq!(total(&world, &world.memory, ""), None);
     assert_eq!(found(&world, &world.memory, "").len(), 10_001);
+}
+
+#[test]
+fn a_plain_string_that_version_2_stored_in_a_list_passes_to_the_next_run() {
+    let mut world = World::of_engine_version(2);
+    add_attributes(&mut world);
+    let mut request = start_request();
+    let indexed_fields = [("Words".to_owned(), keyword_payload("old"))].into();
+    request.search_attributes = Some(SearchAttributes { indexed_fields });
+    let next = ContinueAsNewWorkflowExecutionCommandAttributes {
+        search_attributes: request.search_attributes.clone(),
+        ..Default::default()
+    };
+    world
+        .call(Mutation::StartWorkflowExecution(Proto(request)))
+        .unwrap();
+    world.call(Mutation::RaiseEngineVersion(3)).unwrap();
+    let next = CommandAttributes::ContinueAsNewWorkflowExecutionCommandAttributes(next);
+    world.decide(
+        "q",
+        vec![command(CommandType::ContinueAsNewWorkflowExecution, next)],
+    );
+    assert_eq!(matching(&world, "Words = 'old'").len(), 2);
 }

@@ -344,7 +344,7 @@ impl Condition {
     fn evaluate(&self, candidate: &Candidate<'_>) -> Result<Option<bool>, Fault> {
         candidate.work.spend(1);
         let is_match = |attribute: &Attribute, found: &Value, operator, value: &Value| {
-            let bytes = found.bytes() * value.passes() + value.bytes();
+            let bytes = found.bytes() + value.bytes();
             candidate.work.spend(1 + bytes as u64 / 64);
             is_match(attribute, found, operator, value)
         };

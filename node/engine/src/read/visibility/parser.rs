@@ -12,7 +12,7 @@ pub(super) const CONDITIONS_MAX: usize = 10_000;
 /// Words that Temporal's parser shows in lower case.
 const KEYWORDS: &[&str] = &[
     "and", "between", "by", "from", "group", "having", "in", "is", "like", "limit", "not", "null",
-    "or", "order", "regexp", "rlike", "select", "union", "where",
+    "or", "order", "regexp", "rlike", "select", "union", "where", "xor",
 ];
 
 #[derive(Debug, Clone, PartialEq)]

@@ -1,20 +1,27 @@
 //! Searches attributes of the type Text, which match by words.
 
-use std::collections::BTreeSet;
 use unicode_normalization::UnicodeNormalization;
 use unicode_normalization::char::is_combining_mark;
 
 /// Splits what a query searches for at its spaces. The words of each part must match together.
+/// The result is sorted, and no phrase begins with another one.
 pub(super) fn phrases(searched: &str) -> Vec<String> {
     let phrases = searched.split_whitespace().map(words);
-    let phrases: BTreeSet<String> = phrases.filter(|phrase| phrase != " ").collect();
-    phrases.into_iter().collect()
+    let mut phrases: Vec<String> = phrases.filter(|phrase| phrase != " ").collect();
+    phrases.sort_unstable();
+    phrases.dedup_by(|longer, shorter| longer.starts_with(shorter.as_str()));
+    phrases
 }
 
 /// Returns whether a text contains one of the [`phrases`].
 pub(super) fn contains_any(text: &str, phrases: &[String]) -> bool {
     let text = words(text);
-    phrases.iter().any(|phrase| text.contains(phrase))
+    text.match_indices(' ').any(|(at, _)| {
+        // Only the last phrase that sorts before the rest can be its beginning.
+        let rest = &text[at..];
+        let before = &phrases[..phrases.partition_point(|phrase| phrase.as_str() <= rest)];
+        before.last().is_some_and(|phrase| rest.starts_with(phrase))
+    })
 }
 
 /// Returns the words of a text in lower case, each between two spaces. Latin letters lose their
@@ -52,6 +59,7 @@ mod tests {
             ("Paid: order #1001.", "order-1001", true),
             ("order-1002", "ORDER 1001", true),
             ("billing@shop.example.com", "sales@example.com", false),
+            ("order-1002", "z order-1001 order a", true),
             ("eu_north", "eu_west", false),
             ("Café crème", "cafe", true),
             ("cafe\u{301}s", "CAFÉS", true),

@@ -24,14 +24,6 @@ impl Value {
         }
     }
 
-    /// Returns how often a search for this value reads the other one.
-    pub(super) fn passes(&self) -> usize {
-        match self {
-            Self::List(phrases) => 1 + phrases.len(),
-            Self::Keyword(_) | Self::Int(_) | Self::Double(_) | Self::Bool(_) => 1,
-        }
-    }
-
     /// Parses a time. Before 1678 and after 2261, its nanoseconds fit only a Double.
     pub(super) fn from_time(text: &str) -> Option<Self> {
         let time = parse_timestamp(text)?;

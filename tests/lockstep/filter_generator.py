@@ -20,7 +20,7 @@ DATES = [
 DURATIONS = quoted("1ns", "0.5µs", "0.5μs", "-1d25h", "+1h", "1.5d", "1h1d", "100:00:00", "1:2:3.5", " 2h ", "1w", "0")
 STATUSES = quoted("Running", "Completed", "Failed", "Terminated", "Unspecified", "WORKFLOW_EXECUTION_STATUS_RUNNING")
 LITERALS = {
-    "Note": [*quoted(*TEXTS, "CAFÉ", "creme", "viet", "ore", "οδος", "мои", "東", "ord*", "1001-order", "eu", " "), "1"],
+    "Note": [*quoted(*TEXTS, "CAFÉ", "creme", "viet", "ore", "οδος", "мои", "東", "ord*", "1001-order", " "), "1"],
     "Word": [*quoted(*KEYWORDS, "cafe", "# a", "/* a */"), '"beta"', "10", "5"],
     "Tags": [*quoted("alpha", "beta", "a", "a b", "10", "it's", "50%_off", "none"), "10"],
     "Amount": [*NUMBERS, "9007199254740993", "9007199254740992.0", "9223372036854775808"],

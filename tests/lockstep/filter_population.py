@@ -15,8 +15,8 @@ WORKFLOWS = 24
 TYPES = ["Order", "order", "Invoice"]
 TEXTS = [
     *["order-1001", "order-1002", "1001 order", "Order 1001 paid", "sales@example.com", "billing@shop.example.com"],
-    *["eu_west", "eu_north", "Café crème", "cafe", "cafe\u0301 noir", "Straße ØRE", "Việt Nam", "ΟΔΟΣ мой", "東京 タワー"],
-    *["it's v1.2", "one\ttwo\nthree", "", "--"],
+    *["eu_west", "eu_north", "Café crème", "cafe", "cafe\u0301 noir", "Straße ØRE", "Việt Nam", "ΟΔΟΣ мой"],
+    *["it's v1.2", "東京 タワー", "one\ttwo\nthree", "", "--"],
 ]
 KEYWORDS = ["alpha", "Alpha", "alphabet", "beta", "", " ", "10", "9", "it's", "50%_off", "café", "a b", "a\\b", 'a"b']
 TIMES = [

@@ -8,6 +8,7 @@ mod fuzz;
 mod golden;
 mod jepsen;
 mod licences;
+mod lockstep;
 mod measured;
 mod outside;
 mod pitfalls;
@@ -94,6 +95,8 @@ enum Command {
     Plant(plant::PlantArgs),
     /// Replay recordings of a real Temporal server against three nodes
     Golden(golden::GoldenArgs),
+    /// Play the same random calls on a real Temporal server and on one node, and compare them
+    Lockstep(lockstep::LockstepArgs),
     /// Apply random mutations to the engine, and check its invariants
     ModelCheck(steps::ModelCheckArgs),
     /// Run each parser's fuzz target for ten minutes under a memory cap; needs cargo-fuzz
@@ -146,6 +149,10 @@ fn main() -> ExitCode {
         Command::Fix => steps::fix(),
         Command::Fuzz(args) => fuzz::run(&args),
         Command::Golden(args) => golden::run(&args),
+        Command::Lockstep(args) => match lockstep::run(&args) {
+            Ok(verdict) => return verdict,
+            Err(why) => Err(why),
+        },
         Command::ModelCheck(args) => steps::model_check(args),
         Command::Bench {
             strace: true,

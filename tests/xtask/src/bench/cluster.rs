@@ -60,7 +60,12 @@ impl Cluster {
         Self::with_options(program(), target_dir().join("bench-data"), options)
     }
 
-    fn with_options(program: PathBuf, dir: PathBuf, options: &[&str]) -> Result<Cluster, String> {
+    /// As [`Cluster::of`], with more options of `steadfast dev`.
+    pub(crate) fn with_options(
+        program: PathBuf,
+        dir: PathBuf,
+        options: &[&str],
+    ) -> Result<Cluster, String> {
         if dir.exists() {
             std::fs::remove_dir_all(&dir).map_err(|error| format!("{}: {error}", dir.display()))?;
         }

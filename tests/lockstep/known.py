@@ -1,0 +1,33 @@
+"""Separates faults from the differences that do not count."""
+
+from pathlib import Path
+
+import known_false_alarms
+import known_listed
+import known_newer
+from compare import Difference
+from scene import Known, Scene
+
+KNOWN = [*known_listed.ALL, *known_newer.ALL, *known_false_alarms.ALL]
+
+
+def unlisted() -> list[str]:
+    """Returns the differences that claim a row in docs/differences.md and have none."""
+    page = (Path(__file__).resolve().parents[2] / "docs/differences.md").read_text()
+    return [known.name for known in known_listed.ALL if f"\n| {known.name}" not in page]
+
+
+def explain(scene: Scene, differences: list[Difference]) -> tuple[list[Difference], set[Known]]:
+    """Returns the faults, worst first, and the known differences. One that ends the case covers its consequences."""
+    faults = []
+    for difference in differences:
+        if difference in scene.explained:
+            continue
+        known = next((one for one in KNOWN if one.explains(scene, difference)), None)
+        if not known:
+            faults.append(difference)
+        elif known.ends:
+            return [], {known, *scene.explained.values()}
+        else:
+            scene.explained[difference] = known
+    return sorted(faults, key=lambda fault: not fault.forks), set(scene.explained.values())

@@ -1,0 +1,105 @@
+"""Differences that come from Temporal's random numbers, its caches or its timing."""
+
+from functools import partial
+
+from compare import Difference
+from scene import Known, Scene, Sort
+from views import NO_RUN
+
+false_alarm = partial(Known, Sort.FALSE_ALARM)
+
+
+def is_jitter(scene: Scene, difference: Difference) -> bool:
+    """Both servers have added to the run's time-out, and the sums are within the jitter of a fifth."""
+    usual = scene.runs(difference)[0].described.execution_config.default_workflow_task_timeout.seconds
+    less, more = sorted(float(text.strip("s-") or 0) - usual for text in (difference.left, difference.right))
+    return bool(0 < 0.79 * more < less)
+
+
+def is_not_stored(scene: Scene, difference: Difference) -> bool:
+    return bool(difference.event_id > scene.runs(difference)[0].info.history_length)
+
+
+def was_speculative(scene: Scene, difference: Difference) -> bool:
+    """The task that timed out on a normal queue was made for an update, and Steadfast has stored it since."""
+    left, right = scene.runs(difference)
+    if not 0 < difference.event_id <= len(left.events):
+        return False
+    timed_out = left.events[difference.event_id - 1].workflow_task_timed_out_event_attributes
+    earlier = [runs.get(difference.name, NO_RUN) for runs in scene.before]
+    return (
+        not timed_out.started_event_id
+        and timed_out.scheduled_event_id <= right.info.history_length
+        and any(run.has_speculative_task and len(run.events) == timed_out.scheduled_event_id for run in earlier)
+    )
+
+
+def is_earlier_call(scene: Scene, difference: Difference) -> bool:
+    return not difference.where.startswith(f"step{len(scene.steps)} ")
+
+
+def was_answered_early(scene: Scene, difference: Difference) -> bool:
+    waiting = scene.left.waiting.get(difference.where.partition(" ")[0])
+    return waiting is not None and not waiting.step["until"] and "STAGE_ACCEPTED" in str(waiting.call.answer())
+
+
+def forgot_attempt_to_close(scene: Scene, difference: Difference) -> bool:
+    """The last task failed to close the run, and Temporal has refused another call since."""
+    has_refused = False
+    for step, refused in zip(reversed(scene.steps), reversed(scene.refused), strict=True):
+        if step.name == difference.name and step.op in ("complete", "fail_task"):
+            return (
+                has_refused
+                and refused
+                and any(one.op in ("finish", "fail", "continue", "cancelled") for one in step.commands)
+            )
+        has_refused |= refused and step.name == difference.name
+    return False
+
+
+def repeats_start_of_closed_run(scene: Scene, difference: Difference) -> bool:
+    waiting = scene.left.waiting[difference.where.partition(" ")[0]]
+    return bool(waiting.step["request"]) and not scene.left.run(difference.name).is_open
+
+
+ALL = [
+    false_alarm(
+        "the time-out of a workflow task has jitter from the fourth attempt on",
+        r"WORKFLOW_TASK_SCHEDULED\.start_to_close_timeout = .*",
+        is_jitter,
+    ),
+    false_alarm(
+        "Temporal shows no worker, or the last one, in a task that it has not stored",
+        r"WORKFLOW_TASK_STARTED\.identity = (-|tester) / worker",
+        is_not_stored,
+    ),
+    false_alarm(
+        "Temporal keeps the 5 s time-out of an update's task in memory after it has stored the task",
+        r"history: WORKFLOW_TASK_TIMED_OUT / .*",
+        was_speculative,
+        ends=True,
+    ),
+    false_alarm(
+        "Temporal forgets a waiting update, and refuses it when it tries again",
+        r"update\w*: (RESOURCE_EXHAUSTED|FAILED_PRECONDITION) / no answer = .*",
+        is_earlier_call,
+        ends=True,
+    ),
+    false_alarm(
+        "Temporal answers an accepted update early when it drops the run from memory; an SDK asks again",
+        r"update\w*(: OK / no answer|\.\S*(stage|outcome|link)\S*) = .*",
+        was_answered_early,
+    ),
+    false_alarm(
+        "Temporal forgets an attempt to close when it refuses a call",
+        r"(signal|update)\w*: (OK|no answer) / RESOURCE_EXHAUSTED = .*",
+        forgot_attempt_to_close,
+        ends=True,
+    ),
+    false_alarm(
+        "both refuse an update with the start of a closed run, but Temporal asks for retries in vain",
+        r"update_start: (UNAVAILABLE|ABORTED) / NOT_FOUND = .*",
+        repeats_start_of_closed_run,
+        ends=True,
+    ),
+]

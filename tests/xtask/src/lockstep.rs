@@ -1,0 +1,119 @@
+//! `cargo xtask lockstep`: starts a real Temporal server and one node, and runs `tests/lockstep`.
+
+use crate::bench::Cluster;
+use crate::jepsen::SKIPPED;
+use crate::program::cargo;
+use crate::{root, say, sdks, target_dir};
+use std::fs::{self, File};
+use std::io;
+use std::path::{Path, PathBuf};
+use std::process::{Command, ExitCode};
+use steadfast_test_nodes::{Process, free_ports, write_into};
+
+const USUAL_SEEDS: &str = "1..100";
+
+/// Seeds that pass on a busy machine too.
+const STABLE_SEEDS: &str = "1..8";
+
+/// Cases start one workflow id many times a second.
+const NO_REUSE_INTERVAL: &str = r#"history.workflowIdReuseMinimalInterval="0s""#;
+
+/// The cases to play.
+#[derive(Debug, clap::Args)]
+pub(crate) struct LockstepArgs {
+    /// Play these seeds, such as 7,20..30; both ends are included [default: 1..100]
+    #[arg(long)]
+    seeds: Option<String>,
+    /// Play this list of steps, such as 'start a; poll a; complete a | timer t1'; repeatable
+    #[arg(long)]
+    steps: Vec<String>,
+    /// Play what CI plays: a few seeds, and tests/lockstep/cases.txt
+    #[arg(long, conflicts_with = "seeds")]
+    stable: bool,
+    /// Play only this part of each seed; repeatable
+    #[arg(long, value_parser = ["workflows", "activities", "schedules", "filters"])]
+    area: Vec<String>,
+    /// Play this many cases at a time
+    #[arg(long, default_value_t = 12, value_parser = clap::value_parser!(u16).range(1..))]
+    jobs: u16,
+    /// Shrink each kind of difference for this many seconds
+    #[arg(long, default_value_t = 60)]
+    shrink: u32,
+    /// Use the program of the last build
+    #[arg(long)]
+    no_build: bool,
+    /// Skip the run if micromamba, which installs the Temporal server, is missing
+    #[arg(long)]
+    where_possible: bool,
+}
+
+/// Installs, builds and plays. Returns the tester's verdict, so that its counts are the last line.
+pub(crate) fn run(args: &LockstepArgs) -> Result<ExitCode, String> {
+    sdks::install()?;
+    let temporal = target_dir().join("sdk/temporal/bin/temporal");
+    if !temporal.exists() {
+        let why = "the Temporal server comes with micromamba, which is missing";
+        if !args.where_possible {
+            return Err(format!("{why}; install micromamba"));
+        }
+        say(&format!("{SKIPPED} lockstep: {why}"));
+        return Ok(ExitCode::SUCCESS);
+    }
+    let given = std::env::var_os("STEADFAST_BIN").map(PathBuf::from);
+    if given.is_none() && !args.no_build {
+        cargo("build --quiet --locked -p steadfast")?;
+    }
+    let (_server, left) =
+        start_temporal(&temporal).map_err(|error| format!("the Temporal server: {error}"))?;
+    let node = Cluster::with_options(
+        given.unwrap_or_else(|| target_dir().join("debug/steadfast")),
+        target_dir().join(format!("lockstep-{}", std::process::id())),
+        &["--nodes", "1", "--dynamic-config-value", NO_REUSE_INTERVAL],
+    )?;
+    let mut tester = tester(args);
+    tester.args(["--left", &left, "--right", &node.addresses()]);
+    match tester.status() {
+        Ok(status) if status.success() => Ok(ExitCode::SUCCESS),
+        Ok(_) => Ok(ExitCode::FAILURE),
+        Err(error) => Err(format!("{tester:?}: {error}")),
+    }
+}
+
+/// Starts the server and returns its address. The tester waits until it serves.
+fn start_temporal(program: &Path) -> io::Result<(Process, String)> {
+    let port = free_ports(1)?[0].to_string();
+    let mut command = Command::new(program);
+    command
+        .args(["server", "start-dev", "--headless", "--log-level", "error"])
+        .args(["--ip", "127.0.0.1", "--port", &port])
+        // Go's collector then takes less CPU time.
+        .envs([("GOGC", "400"), ("GOMEMLIMIT", "2GiB")]);
+    let settings = fs::read_to_string(root().join("tests/lockstep/temporal.conf"))?;
+    let is_setting = |line: &&str| !line.is_empty() && !line.starts_with('#');
+    for setting in settings.lines().filter(is_setting) {
+        command.args(["--dynamic-config-value", setting]);
+    }
+    let logs = target_dir().join("xtask");
+    fs::create_dir_all(&logs)?;
+    let log = File::create(logs.join("lockstep_temporal.txt"))?;
+    let server = Process::spawn("temporal", write_into(&mut command, log)?)?;
+    Ok((server, format!("127.0.0.1:{port}")))
+}
+
+fn tester(args: &LockstepArgs) -> Command {
+    let folder = root().join("tests/lockstep");
+    let mut command = Command::new(target_dir().join("sdk/python/bin/python"));
+    command
+        .arg(folder.join("run.py"))
+        .args(["--jobs", &args.jobs.to_string()])
+        .args(["--shrink", &args.shrink.to_string()])
+        .args(args.steps.iter().flat_map(|steps| ["--steps", steps]))
+        .args(args.area.iter().flat_map(|area| ["--area", area]));
+    if args.stable {
+        command.args(["--seeds", STABLE_SEEDS, "--file"]);
+        command.arg(folder.join("cases.txt"));
+    } else if args.seeds.is_some() || args.steps.is_empty() {
+        command.args(["--seeds", args.seeds.as_deref().unwrap_or(USUAL_SEEDS)]);
+    }
+    command
+}

@@ -449,15 +449,21 @@ impl Matching {
 
     pub(crate) fn rates(&self, queue: &QueueKey) -> QueueRates {
         let state = self.lock();
+        let of_operator = state.limits.get(queue).copied();
+        let by_operator = of_operator.is_some();
         let Some(line) = state.lines.get(queue) else {
-            return QueueRates::default();
+            return QueueRates {
+                limit: of_operator,
+                by_operator,
+                ..QueueRates::default()
+            };
         };
         let backlog = state.backlogs.get(queue);
         QueueRates {
             tasks: line.rates.per_second(),
-            limit: line.limit(),
+            limit: of_operator.or(line.limit()),
             is_limited: line.was_limited() || backlog.is_some_and(FairBacklog::was_limited),
-            by_operator: state.limits.contains_key(queue),
+            by_operator,
         }
     }
 

@@ -192,12 +192,7 @@ async fn wait_for_task_answer(
         return Ok(None);
     }
     let on_its_way = Instant::now() + LATE_ANSWER_LIMIT;
-    let answer = wait_for_answer(pending, until, Some(on_its_way)).await?;
-    if answer.is_none() {
-        // The next workflow task carries the query again.
-        pending.ticket.set_delivery(Delivery::Waiting);
-    }
-    Ok(answer)
+    wait_for_answer(pending, until, Some(on_its_way)).await
 }
 
 /// Offers the query to polls: of the sticky queue for its time-out, then of the normal queue.

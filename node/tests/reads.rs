@@ -1,4 +1,4 @@
-//! Lists, counts and batch jobs of a real node at their limits.
+//! Lists, counts, queries and batch jobs of a real node at their limits.
 
 #![expect(clippy::unwrap_used, reason = "a test that fails panics")]
 
@@ -171,5 +171,43 @@ async fn a_job_with_a_rate_near_zero_is_only_slow() {
     client.start_batch_operation(next).await.unwrap();
     wait_for_job(&mut client, "next", BatchOperationState::Completed, 3).await;
     drop(client);
+    node.stop().await;
+}
+
+#[tokio::test]
+async fn a_workflow_query_is_refused_only_if_no_worker_can_answer_in_time() {
+    let dir = tempfile::tempdir().unwrap();
+    let (node, mut client) = start(dir.path(), None).await;
+    for (id, delay_seconds, failures, is_refused) in [
+        ("soon", 1, 0, false),
+        ("late", 600, 0, true),
+        ("failing", 0, 2, true),
+    ] {
+        let mut start = request!(StartWorkflowExecutionRequest, workflow_id: id.into());
+        start.workflow_type.get_or_insert_default().name = "T".into();
+        start.task_queue.get_or_insert_default().name = id.into();
+        start.workflow_start_delay.get_or_insert_default().seconds = delay_seconds;
+        let poll = request!(PollWorkflowTaskQueueRequest, task_queue: start.task_queue.clone());
+        client.start_workflow_execution(start).await.unwrap();
+        for _ in 0..failures {
+            let mut poll = tonic::Request::new(poll.clone());
+            poll.set_timeout(PATIENCE);
+            let task = client.poll_workflow_task_queue(poll).await.unwrap();
+            let token = task.into_inner().task_token;
+            let failed = request!(RespondWorkflowTaskFailedRequest, task_token: token);
+            client.respond_workflow_task_failed(failed).await.unwrap();
+        }
+        let mut query = request!(QueryWorkflowRequest);
+        query.execution.get_or_insert_default().workflow_id = id.into();
+        query.query.get_or_insert_default().query_type = "state".into();
+        let mut query = tonic::Request::new(query);
+        query.set_timeout(if is_refused {
+            PATIENCE
+        } else {
+            Duration::from_secs(2)
+        });
+        let code = client.query_workflow(query).await.unwrap_err().code();
+        assert_eq!(code == Code::FailedPrecondition, is_refused, "{id}: {code}");
+    }
     node.stop().await;
 }

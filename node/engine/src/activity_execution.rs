@@ -12,6 +12,7 @@ use crate::owner::{ActivityEnd, Owner};
 use crate::quarantine;
 use crate::read::activity::{StoredActivityRun, attempts, resolve_activity};
 use crate::reply::{Fault, Refusal, Stop};
+use crate::rules::Rule;
 use crate::tables::{
     Activity, ActivityRun, ActivityState, DueKind, Record, VisibilityRow, WriteSet, keys,
 };
@@ -151,7 +152,9 @@ impl<'set, 'tables> ActivityExecution<'set, 'tables> {
         assert!(self.is_open(), "an activity ends once");
         let now = self.set.now;
         if matches!(activity.state, ActivityState::Started { .. }) {
-            activity.last_attempt_completed_at = now;
+            if !self.set.follows(Rule::StandaloneActivityEnds) {
+                activity.last_attempt_completed_at = now;
+            }
             let identity = std::mem::take(&mut activity.started_identity);
             activity.last_worker_identity = identity;
         }
@@ -277,7 +280,10 @@ impl<'tables> Owner<'tables> for ActivityExecution<'_, 'tables> {
 
     fn end_activity(&mut self, activity: &mut Activity, end: ActivityEnd) -> Result<(), Fault> {
         let (status, outcome) = match end {
-            ActivityEnd::Completed { result, .. } => {
+            ActivityEnd::Completed { result, identity } => {
+                if self.set.follows(Rule::StandaloneActivityEnds) {
+                    complete_attempt(activity, identity, self.set.now);
+                }
                 let result = Value::Result(result.unwrap_or_default());
                 let outcome = outcome(Some(result), RetryState::Unspecified);
                 (Status::Completed, outcome)
@@ -285,8 +291,11 @@ impl<'tables> Owner<'tables> for ActivityExecution<'_, 'tables> {
             ActivityEnd::Failed {
                 failure,
                 retry_state,
-                ..
+                identity,
             } => {
+                if self.set.follows(Rule::StandaloneActivityEnds) {
+                    complete_attempt(activity, identity, self.set.now);
+                }
                 activity.last_failure = failure.clone().map(Into::into);
                 let failure = failure.unwrap_or_else(|| Failure {
                     message: NO_FAILURE.to_owned(),
@@ -318,6 +327,17 @@ impl<'tables> Owner<'tables> for ActivityExecution<'_, 'tables> {
             }
         };
         self.close(status, activity, outcome)
+    }
+}
+
+/// Records who completed the attempt, and when. A completion by id also starts a waiting attempt.
+fn complete_attempt(activity: &mut Activity, identity: String, now: Timestamp) {
+    activity.last_attempt_completed_at = now;
+    if matches!(activity.state, ActivityState::Started { .. }) {
+        activity.started_identity = identity;
+    } else {
+        activity.added.last_started_at = now.0;
+        activity.last_worker_identity = identity;
     }
 }
 

@@ -199,9 +199,13 @@ impl Cron {
                 Self::Fields(_) | Self::InZone(..) => self.next(Timestamp(closed.0 - 1))?,
             };
         }
-        let wait = tick.since(closed);
-        Some(Span((wait.0 + NANOS - 1) / NANOS * NANOS))
+        Some(wait_until(tick, closed))
     }
+}
+
+/// Returns the wait for a tick in whole seconds, rounded up.
+pub(crate) fn wait_until(tick: Timestamp, now: Timestamp) -> Span {
+    Span((tick.since(now).0 + NANOS - 1) / NANOS * NANOS)
 }
 
 /// Checks the length of a new schedule. Stored ones can be longer.

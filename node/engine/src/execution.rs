@@ -18,6 +18,7 @@ mod links;
 mod next_run;
 mod open;
 mod own_search_attributes;
+mod requests;
 mod reset;
 mod reset_points;
 pub(crate) mod update;

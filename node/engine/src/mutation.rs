@@ -24,6 +24,7 @@ pub(crate) mod handler;
 mod id_policy;
 mod new_run;
 pub(crate) mod operate_activities;
+mod operate_activities_once;
 pub(crate) mod patch_schedule;
 pub(crate) mod purge_namespace;
 pub(crate) mod quarantine_run;
@@ -317,6 +318,12 @@ pub enum Mutation {
     ReleaseRun(RunRef),
     /// As [`Mutation::FireDue`] for an item of a schedule, but backfills and catching up wait.
     FireScheduleOnLowDisk(Key),
+    /// As [`Mutation::OperateActivities`], but a call with the same request id has no second effect.
+    OperateActivitiesOnce {
+        request_id: String,
+        selection: ActivitySelection,
+        operation: ActivityOperation,
+    },
 }
 
 /// One step of a batch job.

@@ -151,6 +151,32 @@ pub fn next_backoff(
     let wait = failure
         .and_then(next_retry_delay)
         .unwrap_or_else(|| interval(policy, attempt));
+    check_expiry(wait, now, expires_at)
+}
+
+/// As [`next_backoff`], but the maximum interval also limits a delay that the failure asks for.
+/// Workflows retry this way.
+pub(crate) fn next_capped_backoff(
+    policy: &RetryPolicy,
+    attempt: i32,
+    failure: Option<&Failure>,
+    now: Timestamp,
+    expires_at: Timestamp,
+) -> Result<Span, RetryState> {
+    let wait = next_backoff(policy, attempt, failure, now, Timestamp(0))?;
+    check_expiry(wait.min(maximum_interval(policy)), now, expires_at)
+}
+
+fn maximum_interval(policy: &RetryPolicy) -> Span {
+    let maximum = Span::from_proto(policy.maximum_interval.as_ref());
+    if maximum.is_zero() {
+        crate::time::SPAN_MAX
+    } else {
+        maximum
+    }
+}
+
+fn check_expiry(wait: Span, now: Timestamp, expires_at: Timestamp) -> Result<Span, RetryState> {
     if expires_at != Timestamp(0) && now.after(wait) > expires_at {
         return Err(RetryState::Timeout);
     }
@@ -162,12 +188,7 @@ pub fn next_backoff(
 #[must_use]
 pub fn interval(policy: &RetryPolicy, attempt: i32) -> Span {
     let initial = Span::from_proto(policy.initial_interval.as_ref());
-    let maximum = Span::from_proto(policy.maximum_interval.as_ref());
-    let cap = if maximum.is_zero() {
-        crate::time::SPAN_MAX
-    } else {
-        maximum
-    };
+    let cap = maximum_interval(policy);
     #[expect(
         clippy::cast_precision_loss,
         reason = "nanoseconds of 100 years lose below a microsecond"

@@ -96,6 +96,30 @@ rules! {
         "Any number of timers fire, and a child finds its parent after any number of resets. Lost timers are repaired.";
     QuarantineRelease 3
         "Quarantined executions are listed, keep their messages, and can be released.";
+    RepeatedRequests 3
+        "A repeated request gets its first answer, also after the run has closed.";
+    ChildrenFollowResets 3
+        "A reset parent learns how its children ended, and starts none of them twice.";
+    CancelOfClosedRun 3
+        "A request to cancel a closed run succeeds, whichever chain or parent it names.";
+    NoControlInFailedCancel 3
+        "The event of a failed request to cancel another workflow has no `control`.";
+    CronKeepsPlannedTime 3
+        "A cron run that closes before its planned time leaves that time to the next run.";
+    ClosingEndsWithTask 3
+        "A workflow that tried to close takes signals again when its next task fails or times out.";
+    ProblemsSinceSuccess 3
+        "Failed workflow tasks count as a problem although new events come between them.";
+    WorkflowRetryDelayCapped 3
+        "The maximum interval limits the retry delay that the failure of a workflow asks for.";
+    ActivitiesKeepFailures 3
+        "Paused, running and standalone activities keep their last failure over the calls of operators.";
+    StandaloneActivityEnds 3
+        "A closed standalone activity shows its last attempt and its time-out as Temporal does.";
+    OperatedActivityTimes 3
+        "A pause and new options keep the time at which an attempt was scheduled. Removed heartbeat details lose their time.";
+    StickyTaskRules 3
+        "A task that starts from the normal queue ends the use of the sticky queue. The sticky time-out also holds for the task of an update.";
     ScheduleBudget 3
         "A schedule that has spent the budget of a mutation continues in a later one.";
     SchedulesRefuseAtLimits 3

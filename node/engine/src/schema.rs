@@ -119,7 +119,8 @@ impl Schema {
             Mutation::StopBatchOperation(request) => self.strip(request),
             Mutation::UpdateTaskQueueConfig(request) => self.strip(request),
             Mutation::UpdateWorkflowExecutionOptions(request) => self.strip(request),
-            Mutation::OperateActivities { operation, .. } => {
+            Mutation::OperateActivities { operation, .. }
+            | Mutation::OperateActivitiesOnce { operation, .. } => {
                 if let ActivityOperation::UpdateOptions { options, .. } = operation {
                     self.strip(&mut **options);
                 }

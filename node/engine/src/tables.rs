@@ -52,7 +52,7 @@ pub use outbox::{
 pub use posting::Tag;
 pub use queue::{QueueTask, QueueTaskFields};
 pub(crate) use records::Records;
-pub use request::RequestRecord;
+pub use request::{CallHash, RequestRecord};
 pub use run::{
     BranchPart, CloseState, LastCompletion, ParentRef, ResetPoint, RetryState, Run, RunFields,
     RunTimes, StickyQueue, WorkflowTask, WorkflowTaskKind, WorkflowTaskPhase,
@@ -95,7 +95,7 @@ pub mod keys {
     pub use super::queue_config::{
         queue_config_key, queue_config_prefix, queue_configs_prefix, queue_of_config_key,
     };
-    pub use super::request::{request_key, request_of_key, request_prefix};
+    pub use super::request::{request_key, request_of_key, request_prefix, typed_request_key};
     pub use super::run::run_key;
     pub use super::schedule::schedule_progress_key;
     pub use super::timer::{timer_key, timer_of_key, timer_prefix};

@@ -2,12 +2,13 @@
 //! two calls. The older call names activities of a workflow, by id, by type or all at once. The
 //! newer one names one activity, of a workflow or standalone.
 
-use super::activity_execution::require_engine;
+use super::activity_execution::{require_engine, require_rule};
 use super::status::invalid;
 use super::{Api, RequiredState, validate};
 use crate::shard::Class;
 use steadfast_engine::id::uuid_bytes;
 use steadfast_engine::mutation::{ActivityOperation, ActivitySelection, SelectedActivities};
+use steadfast_engine::rules::Rule;
 use steadfast_engine::tables::Limits;
 use steadfast_engine::time::Span;
 use steadfast_engine::{Mutation, Reply, is_activity_option};
@@ -79,13 +80,23 @@ async fn select_one(
 
 async fn operate(
     api: &Api,
+    request_id: String,
     selection: ActivitySelection,
     operation: ActivityOperation,
 ) -> Result<Reply, Status> {
     require_engine(api)?;
-    let mutation = Mutation::OperateActivities {
-        selection,
-        operation,
+    validate::length(&request_id, "request ID", &api.limits()?)?;
+    let mutation = if request_id.is_empty() || require_rule(api, Rule::RepeatedRequests).is_err() {
+        Mutation::OperateActivities {
+            selection,
+            operation,
+        }
+    } else {
+        Mutation::OperateActivitiesOnce {
+            request_id,
+            selection,
+            operation,
+        }
     };
     api.propose(Class::Drains, mutation).await
 }
@@ -123,8 +134,13 @@ pub(crate) async fn pause_activity(
         }),
     };
     let selection = named.select(api).await?;
-    let operation = pause(api, request.identity, request.reason, request.request_id)?;
-    operate(api, selection, operation).await?;
+    let operation = pause(
+        api,
+        request.identity,
+        request.reason,
+        request.request_id.clone(),
+    )?;
+    operate(api, request.request_id, selection, operation).await?;
     Ok(wire::PauseActivityResponse {})
 }
 
@@ -144,10 +160,10 @@ pub(crate) async fn pause_activity_execution(
     let request_id = if request.request_id.is_empty() {
         api.uuid()
     } else {
-        request.request_id
+        request.request_id.clone()
     };
     let operation = pause(api, request.identity, request.reason, request_id)?;
-    operate(api, selection, operation).await?;
+    operate(api, request.request_id, selection, operation).await?;
     Ok(wire::PauseActivityExecutionResponse {})
 }
 
@@ -172,7 +188,7 @@ pub(crate) async fn unpause_activity(
         reset_heartbeat: request.reset_heartbeat,
         jitter: Span::from_proto(request.jitter.as_ref()),
     };
-    operate(api, selection, operation).await?;
+    operate(api, String::new(), selection, operation).await?;
     Ok(wire::UnpauseActivityResponse {})
 }
 
@@ -194,7 +210,7 @@ pub(crate) async fn unpause_activity_execution(
         reset_heartbeat: false,
         jitter: Span::from_proto(request.jitter.as_ref()),
     };
-    operate(api, selection, operation).await?;
+    operate(api, request.request_id, selection, operation).await?;
     Ok(wire::UnpauseActivityExecutionResponse {})
 }
 
@@ -220,7 +236,7 @@ pub(crate) async fn reset_activity(
         restore_original_options: request.restore_original_options,
         jitter: Span::from_proto(request.jitter.as_ref()),
     };
-    operate(api, selection, operation).await?;
+    operate(api, String::new(), selection, operation).await?;
     Ok(wire::ResetActivityResponse {})
 }
 
@@ -243,7 +259,7 @@ pub(crate) async fn reset_activity_execution(
         restore_original_options: request.restore_original_options,
         jitter: Span::from_proto(request.jitter.as_ref()),
     };
-    operate(api, selection, operation).await?;
+    operate(api, request.request_id, selection, operation).await?;
     Ok(wire::ResetActivityExecutionResponse {})
 }
 
@@ -269,7 +285,7 @@ pub(crate) async fn update_activity_options(
         request.restore_original,
         &api.limits()?,
     )?;
-    let activity_options = update_options(api, selection, operation).await?;
+    let activity_options = update_options(api, String::new(), selection, operation).await?;
     Ok(wire::UpdateActivityOptionsResponse { activity_options })
 }
 
@@ -297,16 +313,17 @@ pub(crate) async fn update_activity_execution_options(
         request.restore_original,
         &api.limits()?,
     )?;
-    let activity_options = update_options(api, selection, operation).await?;
+    let activity_options = update_options(api, request.request_id, selection, operation).await?;
     Ok(wire::UpdateActivityExecutionOptionsResponse { activity_options })
 }
 
 async fn update_options(
     api: &Api,
+    request_id: String,
     selection: ActivitySelection,
     operation: ActivityOperation,
 ) -> Result<Option<ActivityOptions>, Status> {
-    match operate(api, selection, operation).await? {
+    match operate(api, request_id, selection, operation).await? {
         Reply::ActivityOptions(options) => Ok(Some(*options)),
         // No activity was pending.
         Reply::Done => Ok(None),

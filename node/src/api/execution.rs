@@ -123,11 +123,8 @@ pub(crate) async fn request_cancel_workflow_execution(
     api.namespace(&request.namespace, RequiredState::Open)
         .await?;
     validate::request_cancel(&request)?;
-    api.propose_without_reply(
-        Class::Drains,
-        Mutation::RequestCancelWorkflowExecution(request.into()),
-    )
-    .await?;
+    api.propose_without_reply(Class::Drains, Mutation::cancel(request))
+        .await?;
     Ok(wire::RequestCancelWorkflowExecutionResponse {})
 }
 
@@ -145,11 +142,8 @@ pub(crate) async fn terminate_workflow_execution(
     if request.identity.is_empty() {
         TERMINATED_BY.clone_into(&mut request.identity);
     }
-    api.propose_without_reply(
-        Class::Drains,
-        Mutation::TerminateWorkflowExecution(request.into()),
-    )
-    .await?;
+    api.propose_without_reply(Class::Drains, Mutation::terminate(request))
+        .await?;
     Ok(wire::TerminateWorkflowExecutionResponse {})
 }
 

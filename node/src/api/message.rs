@@ -7,6 +7,8 @@ use super::token::{self, AnyTask, QueryToken};
 use super::{Api, RequiredState, validate};
 use crate::queries::{self, QueryAnswer, QueryError, QueryTask};
 use crate::shard::Office;
+use std::time::Duration;
+use steadfast_engine::Timestamp;
 use steadfast_engine::read::{StoredRun, describe, resolve};
 use steadfast_proto::temporal::common::v1::{Link, link};
 use steadfast_proto::temporal::enums::v1::{
@@ -16,6 +18,7 @@ use steadfast_proto::temporal::enums::v1::{
 use steadfast_proto::temporal::errordetails::v1::ResourceExhaustedFailure;
 use steadfast_proto::temporal::query::v1::QueryRejected;
 use steadfast_proto::temporal::workflowservice::v1 as wire;
+use tokio::time::Instant;
 use tonic::{Code, Request, Response, Status};
 
 /// From this attempt of the workflow task on, a query fails at once instead of waiting for the task.
@@ -54,9 +57,9 @@ pub(crate) async fn query_workflow(
             ..Default::default()
         });
     }
-    ready(&run)?;
     let query = request.query.unwrap_or_default();
     let deadline = call.query_deadline();
+    ready(&run, api.shard.known_time(), deadline)?;
     let outcome = queries::query(&api.shard, run.run.clone(), query, deadline).await;
     match outcome.map_err(query_error)? {
         QueryAnswer::Answered(query_result) => Ok(wire::QueryWorkflowResponse {
@@ -79,7 +82,7 @@ fn is_rejected(condition: i32, status: i32) -> bool {
 }
 
 /// Returns an error if no worker can answer a query soon.
-fn ready(run: &StoredRun) -> Result<(), Status> {
+fn ready(run: &StoredRun, now: Timestamp, deadline: Instant) -> Result<(), Status> {
     let started_once = run.last_completed_started_event_id > 0
         || run
             .workflow_task
@@ -93,11 +96,13 @@ fn ready(run: &StoredRun) -> Result<(), Status> {
             "Workflow execution closed before WorkflowTaskStarted event",
         ));
     }
+    let backoff = Duration::from_nanos(run.times.execution_at.since(now).0.max(0).cast_unsigned());
+    let begins_too_late = backoff > deadline.saturating_duration_since(Instant::now());
     match &run.workflow_task {
-        None if run.last_completed_started_event_id == 0 => {
+        None if !started_once && begins_too_late => {
             Err(workflow_not_ready("Workflow task is not scheduled yet."))
         }
-        Some(task) if task.attempt > FAILING_ATTEMPT => Err(workflow_not_ready(
+        Some(task) if task.attempt >= FAILING_ATTEMPT => Err(workflow_not_ready(
             "Unable to query workflow due to Workflow Task in failed state.",
         )),
         Some(_) | None => Ok(()),

@@ -225,6 +225,14 @@ async fn a_sticky_task_whose_polls_left_before_the_look_is_watched() {
     assert_eq!(matching.unattended(), std::slice::from_ref(&sticky));
 }
 
+#[tokio::test]
+async fn a_queue_shows_the_limit_of_an_operator_before_its_first_poll() {
+    let matching = Matching::new();
+    matching.limit_rate(&queue(), Some(5.0));
+    let rates = matching.rates(&queue());
+    assert!(rates.by_operator && rates.limit == Some(5.0));
+}
+
 #[tokio::test(start_paused = true)]
 async fn a_limited_queue_gives_no_more_than_its_rate() {
     let matching = Matching::new();

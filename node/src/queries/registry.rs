@@ -152,9 +152,10 @@ impl Registry {
             return BTreeMap::new();
         };
         let mut attached = BTreeMap::new();
+        // An earlier task that carried a query may have failed or timed out.
         for (id, entry) in entries
             .iter_mut()
-            .filter(|(_, entry)| entry.place == Delivery::Buffered)
+            .filter(|(_, entry)| matches!(entry.place, Delivery::Buffered | Delivery::Attached(_)))
         {
             entry.place = Delivery::Attached(token.claim);
             attached.insert(id.clone(), entry.query.clone());
@@ -172,16 +173,14 @@ impl Registry {
         let Some(entries) = state.by_run.get_mut(&token.run) else {
             return;
         };
-        for (id, entry) in entries
-            .iter_mut()
-            .filter(|(_, entry)| entry.place == Delivery::Attached(token.claim))
-        {
+        for (id, entry) in entries {
             match results.remove(id) {
                 Some(result) => answers.push((id.clone(), answer_of(result))),
-                None => {
-                    entry.place = Delivery::Waiting;
+                None if entry.place == Delivery::Attached(token.claim) => {
+                    entry.place = Delivery::Buffered;
                     entry.look.notify_one();
                 }
+                None => {}
             }
         }
         drop(state);
@@ -248,7 +247,9 @@ impl Ticket {
             if riding.count() >= max {
                 return false;
             }
-            if let Some(entry) = entries.get_mut(&self.task.id) {
+            if let Some(entry) = entries.get_mut(&self.task.id)
+                && !matches!(entry.place, Delivery::Attached(_))
+            {
                 entry.place = Delivery::Buffered;
             }
             true
@@ -308,10 +309,32 @@ fn answer_of(result: WorkflowQueryResult) -> QueryAnswer {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use steadfast_engine::id::NamespaceNumber;
+    use steadfast_engine::id::{NamespaceNumber, TaskKind};
 
     fn run() -> RunRef {
         RunRef::workflow(NamespaceNumber(1), "w".into(), 1)
+    }
+
+    #[test]
+    fn each_task_carries_a_query_until_one_answers() {
+        let token = |claim| TaskToken {
+            run: run(),
+            kind: TaskKind::Workflow,
+            scheduled_event_id: 2,
+            run_id: String::new(),
+            started_event_id: 3,
+            attempt: 1,
+            claim,
+        };
+        let registry = Registry::new(1);
+        let mut query = registry.register(run(), WorkflowQuery::default()).unwrap();
+        assert!(query.ticket.buffer(1));
+        assert_eq!(registry.attach(&token(1)).len(), 1);
+        assert_eq!(registry.attach(&token(2)).len(), 1);
+        let result = (query.ticket.id().to_owned(), WorkflowQueryResult::default());
+        registry.deliver_answers(&token(1), BTreeMap::from([result]));
+        assert_eq!(query.answer.try_recv(), Ok(QueryAnswer::Answered(None)));
+        assert!(registry.attach(&token(3)).is_empty());
     }
 
     /// After a restart or a new election, a late answer to a query of one workflow must not go to a

@@ -62,8 +62,8 @@ pub(super) fn check(
         }
         for child in load_children(tables, run)? {
             let id = child.initiated_event_id;
-            // A child that a reset took over may have closed without a message to the new run, as in
-            // Temporal.
+            // Under older rules, a child that a reset took over may have closed without a message to
+            // the new run.
             if run.shares_event(id) && !child.run_id.is_empty() {
                 continue;
             }
@@ -90,7 +90,10 @@ pub(super) fn check(
 /// Returns the run that waits for the result of a message, and the subject.
 fn find_waiting_run(message: &Message) -> Option<(&RunRef, MessageSubject)> {
     Some(match &message.body {
-        MessageBody::StartChild(_) => (&message.source, MessageSubject::ChildStart),
+        MessageBody::FindChild { start: None, .. } => (&message.source, MessageSubject::ChildClose),
+        MessageBody::StartChild(_) | MessageBody::FindChild { start: Some(_), .. } => {
+            (&message.source, MessageSubject::ChildStart)
+        }
         MessageBody::ChildStarted { parent, .. } | MessageBody::StartChildFailed { parent, .. } => {
             (parent, MessageSubject::ChildStart)
         }

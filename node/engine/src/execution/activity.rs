@@ -339,7 +339,7 @@ pub(crate) fn put_back<'tables>(
     timeout::disarm_worker_timeouts(owner, &mut activity);
     clear_start(&mut activity);
     // No worker has to learn of a reset any more.
-    if finish_reset(&mut activity) {
+    if finish_reset(owner, &mut activity) {
         activity.attempt = 1;
     }
     if activity.added.pause.is_some() {
@@ -393,11 +393,18 @@ pub(crate) fn note_cancel_request<'tables>(
 
 /// Applies the part of a reset that waited for the end of the running attempt. Returns whether there
 /// was a reset.
-fn finish_reset(activity: &mut Activity) -> bool {
+fn finish_reset<'tables>(owner: &impl Owner<'tables>, activity: &mut Activity) -> bool {
     if std::mem::take(&mut activity.added.drops_heartbeat) {
-        activity.heartbeat_details = None;
+        forget_heartbeat(owner, activity);
     }
     std::mem::take(&mut activity.added.reset_requested)
+}
+
+fn forget_heartbeat<'tables>(owner: &impl Owner<'tables>, activity: &mut Activity) {
+    activity.heartbeat_details = None;
+    if owner.set().follows(Rule::OperatedActivityTimes) {
+        activity.added.last_heartbeat_at = 0;
+    }
 }
 
 fn clear_start(activity: &mut Activity) {

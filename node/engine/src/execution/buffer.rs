@@ -8,7 +8,7 @@ use crate::command::timer;
 use crate::event::{Attributes, NewEvent};
 use crate::reply::Fault;
 use crate::rules::Rule;
-use crate::tables::{BufferedEvent, Key, Record, RequestRecord, keys};
+use crate::tables::{BufferedEvent, Key, Record, keys};
 use crate::time::Timestamp;
 use crate::transition::TIMER_FIRED;
 use prost::Message;
@@ -197,46 +197,6 @@ impl Execution<'_, '_> {
         }
         self.batch.push(event);
         Ok(())
-    }
-
-    /// Stores which event a request caused, to recognize repeated calls. Id 0: still buffered.
-    pub(crate) fn remember_request(
-        &mut self,
-        request_id: &str,
-        event_type: EventType,
-        event_id: i64,
-    ) {
-        if request_id.is_empty() {
-            return;
-        }
-        let attached = event_type == EventType::WorkflowExecutionOptionsUpdated;
-        if attached && self.set.follows(Rule::AttachedRequestIds) {
-            self.run.added.has_attached_requests = true;
-        }
-        let record = RequestRecord {
-            event_type: event_type.into(),
-            event_id,
-        };
-        self.set.put(
-            keys::request_key(&self.run.run, request_id),
-            Record::Request(record),
-        );
-    }
-
-    /// Returns which event a request caused in this run.
-    pub(crate) fn find_request(&self, request_id: &str) -> Result<Option<RequestRecord>, Fault> {
-        if request_id.is_empty() {
-            return Ok(None);
-        }
-        match self
-            .set
-            .get(&keys::request_key(&self.run.run, request_id))?
-            .as_deref()
-        {
-            Some(Record::Request(record)) => Ok(Some(*record)),
-            Some(other) => Err(crate::tables::wrong_record(other)),
-            None => Ok(None),
-        }
     }
 }
 

@@ -16,9 +16,12 @@ pub(crate) mod table {
 use super::Execution;
 use super::find::namespace_by_number;
 use crate::event::{Attributes, NewEvent};
+use crate::id::RunRef;
 use crate::proto::Proto;
+use crate::read;
 use crate::reply::Fault;
-use crate::tables::{Child, MessageBody, ParentRef, Record, StartChild, WriteSet, keys};
+use crate::rules::Rule;
+use crate::tables::{Child, MessageBody, ParentRef, Record, Run, StartChild, WriteSet, keys};
 use crate::transition::ABSENT;
 use steadfast_proto::temporal::common::v1::{WorkflowExecution, WorkflowType};
 use steadfast_proto::temporal::history::v1::{
@@ -54,6 +57,20 @@ pub(crate) fn set_parent_fields(
     Ok(())
 }
 
+/// Returns a pending child of a run.
+pub(crate) fn load(
+    set: &WriteSet<'_>,
+    run: &RunRef,
+    initiated_event_id: i64,
+) -> Result<Option<Box<Child>>, Fault> {
+    let key = keys::child_key(run, initiated_event_id);
+    match set.get(&key)?.as_deref() {
+        Some(Record::Child(child)) => Ok(Some(child.clone())),
+        Some(other) => Err(crate::tables::wrong_record(other)),
+        None => Ok(None),
+    }
+}
+
 impl Execution<'_, '_> {
     /// Workflow id and run id of the root: the run itself when it has no parent.
     pub(crate) fn root(&self) -> (String, String) {
@@ -65,12 +82,7 @@ impl Execution<'_, '_> {
 
     /// Returns a pending child.
     pub(crate) fn child(&self, initiated_event_id: i64) -> Result<Option<Box<Child>>, Fault> {
-        let key = keys::child_key(&self.run.run, initiated_event_id);
-        match self.set.get(&key)?.as_deref() {
-            Some(Record::Child(child)) => Ok(Some(child.clone())),
-            Some(other) => Err(crate::tables::wrong_record(other)),
-            None => Ok(None),
-        }
+        load(self.set, &self.run.run, initiated_event_id)
     }
 
     /// Adds a pending child and requests its start.
@@ -99,12 +111,12 @@ impl Execution<'_, '_> {
         self.run.pending_children = self.run.pending_children.saturating_sub(1);
     }
 
-    /// Records the start of a child.
+    /// Records the start of a child. Returns the event's id; 0 if the event is buffered.
     pub(crate) fn record_child_started(
         &mut self,
         mut child: Box<Child>,
         run_id: &str,
-    ) -> Result<(), Fault> {
+    ) -> Result<i64, Fault> {
         self.set
             .record_transition(&table::STARTED, child.state_name());
         run_id.clone_into(&mut child.run_id);
@@ -123,9 +135,10 @@ impl Execution<'_, '_> {
             header: child.header.take().map(|header| header.0),
         };
         let started = Attributes::ChildWorkflowExecutionStartedEventAttributes(started);
-        child.started_event_id = self.add_or_buffer(started)?.unwrap_or(0);
+        let event_id = self.add_or_buffer(started)?.unwrap_or(0);
+        child.started_event_id = event_id;
         self.put_child(child);
-        Ok(())
+        Ok(event_id)
     }
 
     /// Stores the id that a child's started event got when the buffer was flushed.
@@ -173,11 +186,19 @@ impl Execution<'_, '_> {
         child: &Child,
         mut event: Attributes,
     ) -> Result<(), Fault> {
+        let mut own_started_event_id = child.started_event_id;
+        if child.run_id.is_empty() && self.set.follows(Rule::ChildrenFollowResets) {
+            // After a reset, the end can come first. SDKs cannot replay an end without a start.
+            let last = closed_run_of(&event).map_or("", |closed| &closed.run_id);
+            let run = read::resolve(self.set, child.namespace, &child.workflow_id, last)?;
+            let first = run.as_ref().map_or(last, |run| &run.first_execution_run_id);
+            own_started_event_id = self.record_child_started(Box::new(child.clone()), first)?;
+        }
         self.remove_child(child);
         self.set
             .record_transition(&table::CLOSED, child.state_name());
         if let Some(started_event_id) = started_event_id_of(&mut event) {
-            *started_event_id = child.started_event_id;
+            *started_event_id = own_started_event_id;
         }
         self.add_or_buffer(event)?;
         Ok(())
@@ -193,7 +214,8 @@ impl Execution<'_, '_> {
         if let Some(parent) = self.run.parent.clone()
             && new_execution_run_id.is_empty()
             && !self.leaves_parent
-            && let Some(event) = self.event_for_parent(&parent, closing)?
+            && let Some(event) =
+                event_for_parent(self.set, &self.run, parent.initiated_event_id, closing)?
         {
             let event = Proto(NewEvent::from(event).into_event(0, self.set.now));
             let body = MessageBody::ChildClosed {
@@ -208,96 +230,119 @@ impl Execution<'_, '_> {
         }
         Ok(())
     }
+}
 
-    #[expect(
-        clippy::too_many_lines,
-        reason = "one match, an arm for each way to close"
-    )]
-    fn event_for_parent(
-        &self,
-        parent: &ParentRef,
-        closing: &Attributes,
-    ) -> Result<Option<Attributes>, Fault> {
-        let own = namespace_by_number(self.set, self.run.run.namespace)?;
-        let (namespace, namespace_id) = (own.name, own.id);
-        let workflow_execution = Some(WorkflowExecution {
-            workflow_id: self.run.run.id.clone(),
-            run_id: self.run.run_id.clone(),
-        });
-        let workflow_type = Some(WorkflowType {
-            name: self.run.workflow_type.clone(),
-        });
-        let initiated_event_id = parent.initiated_event_id;
-        let started_event_id = 0;
-        Ok(match closing {
-            Attributes::WorkflowExecutionCompletedEventAttributes(completed) => {
-                Some(Attributes::ChildWorkflowExecutionCompletedEventAttributes(
-                    ChildWorkflowExecutionCompletedEventAttributes {
-                        result: completed.result.clone(),
-                        namespace,
-                        namespace_id,
-                        workflow_execution,
-                        workflow_type,
-                        initiated_event_id,
-                        started_event_id,
-                    },
-                ))
-            }
-            Attributes::WorkflowExecutionFailedEventAttributes(failed) => {
-                Some(Attributes::ChildWorkflowExecutionFailedEventAttributes(
-                    ChildWorkflowExecutionFailedEventAttributes {
-                        failure: failed.failure.clone(),
-                        retry_state: failed.retry_state,
-                        namespace,
-                        namespace_id,
-                        workflow_execution,
-                        workflow_type,
-                        initiated_event_id,
-                        started_event_id,
-                    },
-                ))
-            }
-            Attributes::WorkflowExecutionTimedOutEventAttributes(timed_out) => {
-                Some(Attributes::ChildWorkflowExecutionTimedOutEventAttributes(
-                    ChildWorkflowExecutionTimedOutEventAttributes {
-                        retry_state: timed_out.retry_state,
-                        namespace,
-                        namespace_id,
-                        workflow_execution,
-                        workflow_type,
-                        initiated_event_id,
-                        started_event_id,
-                    },
-                ))
-            }
-            Attributes::WorkflowExecutionCanceledEventAttributes(canceled) => {
-                Some(Attributes::ChildWorkflowExecutionCanceledEventAttributes(
-                    ChildWorkflowExecutionCanceledEventAttributes {
-                        details: canceled.details.clone(),
-                        namespace,
-                        namespace_id,
-                        workflow_execution,
-                        workflow_type,
-                        initiated_event_id,
-                        started_event_id,
-                    },
-                ))
-            }
-            Attributes::WorkflowExecutionTerminatedEventAttributes(_) => {
-                Some(Attributes::ChildWorkflowExecutionTerminatedEventAttributes(
-                    ChildWorkflowExecutionTerminatedEventAttributes {
-                        namespace,
-                        namespace_id,
-                        workflow_execution,
-                        workflow_type,
-                        initiated_event_id,
-                        started_event_id,
-                    },
-                ))
-            }
-            // No other event closes a chain.
-            _ => None,
-        })
+/// Converts the closing event of a child's last run into the event for its parent.
+#[expect(
+    clippy::too_many_lines,
+    reason = "one match, an arm for each way to close"
+)]
+pub(crate) fn event_for_parent(
+    set: &WriteSet<'_>,
+    run: &Run,
+    initiated_event_id: i64,
+    closing: &Attributes,
+) -> Result<Option<Attributes>, Fault> {
+    let own = namespace_by_number(set, run.run.namespace)?;
+    let (namespace, namespace_id) = (own.name, own.id);
+    let workflow_execution = Some(WorkflowExecution {
+        workflow_id: run.run.id.clone(),
+        run_id: run.run_id.clone(),
+    });
+    let workflow_type = Some(WorkflowType {
+        name: run.workflow_type.clone(),
+    });
+    let started_event_id = 0;
+    Ok(match closing {
+        Attributes::WorkflowExecutionCompletedEventAttributes(completed) => {
+            Some(Attributes::ChildWorkflowExecutionCompletedEventAttributes(
+                ChildWorkflowExecutionCompletedEventAttributes {
+                    result: completed.result.clone(),
+                    namespace,
+                    namespace_id,
+                    workflow_execution,
+                    workflow_type,
+                    initiated_event_id,
+                    started_event_id,
+                },
+            ))
+        }
+        Attributes::WorkflowExecutionFailedEventAttributes(failed) => {
+            Some(Attributes::ChildWorkflowExecutionFailedEventAttributes(
+                ChildWorkflowExecutionFailedEventAttributes {
+                    failure: failed.failure.clone(),
+                    retry_state: failed.retry_state,
+                    namespace,
+                    namespace_id,
+                    workflow_execution,
+                    workflow_type,
+                    initiated_event_id,
+                    started_event_id,
+                },
+            ))
+        }
+        Attributes::WorkflowExecutionTimedOutEventAttributes(timed_out) => {
+            Some(Attributes::ChildWorkflowExecutionTimedOutEventAttributes(
+                ChildWorkflowExecutionTimedOutEventAttributes {
+                    retry_state: timed_out.retry_state,
+                    namespace,
+                    namespace_id,
+                    workflow_execution,
+                    workflow_type,
+                    initiated_event_id,
+                    started_event_id,
+                },
+            ))
+        }
+        Attributes::WorkflowExecutionCanceledEventAttributes(canceled) => {
+            Some(Attributes::ChildWorkflowExecutionCanceledEventAttributes(
+                ChildWorkflowExecutionCanceledEventAttributes {
+                    details: canceled.details.clone(),
+                    namespace,
+                    namespace_id,
+                    workflow_execution,
+                    workflow_type,
+                    initiated_event_id,
+                    started_event_id,
+                },
+            ))
+        }
+        Attributes::WorkflowExecutionTerminatedEventAttributes(_) => {
+            Some(Attributes::ChildWorkflowExecutionTerminatedEventAttributes(
+                ChildWorkflowExecutionTerminatedEventAttributes {
+                    namespace,
+                    namespace_id,
+                    workflow_execution,
+                    workflow_type,
+                    initiated_event_id,
+                    started_event_id,
+                },
+            ))
+        }
+        // No other event closes a chain.
+        _ => None,
+    })
+}
+
+/// Returns the run that a child's closing event names.
+fn closed_run_of(event: &Attributes) -> Option<&WorkflowExecution> {
+    match event {
+        Attributes::ChildWorkflowExecutionCompletedEventAttributes(end) => {
+            end.workflow_execution.as_ref()
+        }
+        Attributes::ChildWorkflowExecutionFailedEventAttributes(end) => {
+            end.workflow_execution.as_ref()
+        }
+        Attributes::ChildWorkflowExecutionTimedOutEventAttributes(end) => {
+            end.workflow_execution.as_ref()
+        }
+        Attributes::ChildWorkflowExecutionCanceledEventAttributes(end) => {
+            end.workflow_execution.as_ref()
+        }
+        Attributes::ChildWorkflowExecutionTerminatedEventAttributes(end) => {
+            end.workflow_execution.as_ref()
+        }
+        _ => None,
     }
 }
 

@@ -12,6 +12,7 @@ pub(crate) mod table {
 use super::Execution;
 use crate::event::Attributes;
 use crate::reply::Fault;
+use crate::rules::Rule;
 use crate::tables::{External, ExternalKind, MessageBody, Record, keys};
 use crate::transition::EXTERNAL_SENT;
 use steadfast_proto::temporal::common::v1::WorkflowExecution;
@@ -47,7 +48,7 @@ impl Execution<'_, '_> {
         cause: i32,
     ) -> Result<bool, Fault> {
         let key = keys::external_key(&self.run.run, initiated_event_id);
-        let external = match self.set.get(&key)?.as_deref() {
+        let mut external = match self.set.get(&key)?.as_deref() {
             Some(Record::External(external)) => external.clone(),
             Some(other) => return Err(crate::tables::wrong_record(other)),
             None => return Ok(false),
@@ -61,6 +62,11 @@ impl Execution<'_, '_> {
             &table::FAILED
         };
         self.set.record_transition(row, EXTERNAL_SENT);
+        if matches!(external.kind, ExternalKind::RequestCancel)
+            && self.set.follows(Rule::NoControlInFailedCancel)
+        {
+            external.control.clear();
+        }
         self.add_or_buffer(event(*external, cause))?;
         Ok(true)
     }

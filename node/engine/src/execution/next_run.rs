@@ -2,12 +2,13 @@
 
 use super::open::new_run_id;
 use super::{Execution, Opening, child};
-use crate::cron::Cron;
+use crate::cron::{self, Cron};
 use crate::event::{Attributes, NewEvent};
 use crate::id::{RunRef, run_number};
 use crate::read::history::decode_events;
 use crate::reply::Fault;
 use crate::retry;
+use crate::rules::Rule;
 use crate::tables::{Record, WriteSet, keys};
 use crate::time::{Span, Timestamp};
 use steadfast_proto::temporal::common::v1::Payloads;
@@ -120,7 +121,12 @@ impl Execution<'_, '_> {
             Some(_) if self.run.added.chain_canceled_by.is_some() => RetryState::CancelRequested,
             Some(retry) => {
                 let (now, attempt) = (self.set.now, retry.attempt);
-                match retry::next_backoff(&retry.policy, attempt, Some(&failure), now, expires_at) {
+                let next_backoff = if self.set.follows(Rule::WorkflowRetryDelayCapped) {
+                    retry::next_capped_backoff
+                } else {
+                    retry::next_backoff
+                };
+                match next_backoff(&retry.policy, attempt, Some(&failure), now, expires_at) {
                     Ok(interval) => {
                         let continuation = Continuation {
                             initiator: ContinueAsNewInitiator::Retry,
@@ -152,9 +158,14 @@ impl Execution<'_, '_> {
             return Ok(None);
         }
         let times = self.run.times;
-        let backoff = Cron::parse(&self.run.cron_schedule, self.set.zone_data())
-            .ok()
-            .and_then(|cron| cron.backoff(times.execution_at, self.set.now));
+        let is_early = self.set.now < times.execution_at;
+        let backoff = if is_early && self.set.follows(Rule::CronKeepsPlannedTime) {
+            Some(cron::wait_until(times.execution_at, self.set.now))
+        } else {
+            Cron::parse(&self.run.cron_schedule, self.set.zone_data())
+                .ok()
+                .and_then(|cron| cron.backoff(times.execution_at, self.set.now))
+        };
         let Some(backoff) = backoff else {
             return Ok(None);
         };

@@ -4,6 +4,7 @@
 use super::Execution;
 use crate::proto::{Proto, keyword_list_payload};
 use crate::reply::Fault;
+use crate::rules::Rule;
 use crate::tables::{Activity, Record, Records, keys, wrong_record};
 use std::collections::BTreeMap;
 
@@ -56,18 +57,36 @@ impl Execution<'_, '_> {
 
     /// Reports a failed or timed-out workflow task, from [`PROBLEM_ATTEMPTS`] on.
     pub(crate) fn note_problem(&mut self, attempt: i32, category: &str, cause: &str) {
-        if attempt >= PROBLEM_ATTEMPTS {
-            let problem = [
-                format!("category={category}"),
-                format!("cause={category}Cause{cause}"),
-            ];
+        let mut problem = vec![
+            format!("category={category}"),
+            format!("cause={category}Cause{cause}"),
+        ];
+        if self.set.follows(Rule::ProblemsSinceSuccess) {
+            let added = &mut self.run.added;
+            // Later attempts write no event, so the history would not show their cause.
+            if attempt == 1 || added.problem.is_empty() {
+                added.problem = problem;
+            }
+            problem = added.problem.clone();
+        }
+        if attempt.max(self.run.added.failed_tasks) >= PROBLEM_ATTEMPTS {
             self.set_keyword_list(REPORTED_PROBLEMS, &problem);
+        }
+    }
+
+    /// Counts a workflow task that a worker did not complete. The attempt cannot serve as this count,
+    /// because new events set it back to 1. A task of a sticky queue does not count.
+    pub(crate) fn count_failed_task(&mut self) {
+        if self.set.follows(Rule::ProblemsSinceSuccess) && self.run.sticky.is_none() {
+            self.run.added.failed_tasks = self.run.added.failed_tasks.saturating_add(1);
         }
     }
 
     /// Removes the reported problems after a workflow task succeeded.
     pub(crate) fn clear_problems(&mut self) {
         self.run.search_attributes.remove(REPORTED_PROBLEMS);
+        self.run.added.failed_tasks = 0;
+        self.run.added.problem.clear();
     }
 
     /// Updates the search attribute that lists the types of paused activities.

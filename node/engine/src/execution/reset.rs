@@ -180,6 +180,8 @@ impl<'set, 'tables> Execution<'set, 'tables> {
         };
         let row = &workflow_task::table::FAILED_BY_RESET;
         self.set.record_transition(row, task.state_name());
+        self.count_failed_task();
+        self.note_problem(1, "WorkflowTaskFailed", "ResetWorkflow");
         let mut started_event_id = task.started_event_id;
         if started_event_id == 0 {
             let request_id = uuid_text(&self.set.draw());

@@ -153,7 +153,7 @@ impl Execution<'_, '_> {
         self.put_update(update_id, update);
     }
 
-    fn put_update(&mut self, update_id: &str, update: Update) {
+    pub(crate) fn put_update(&mut self, update_id: &str, update: Update) {
         let key = keys::update_key(&self.run.run, update_id);
         self.set.put(key, Record::Update(Box::new(update)));
     }

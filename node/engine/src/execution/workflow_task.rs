@@ -208,6 +208,15 @@ impl Execution<'_, '_> {
         &mut self,
         reservation: &Reservation,
     ) -> Result<AssignedWorkflowTask, Fault> {
+        if self
+            .run
+            .workflow_task
+            .as_ref()
+            .is_some_and(|task| !task.sticky)
+            && self.set.follows(Rule::StickyTaskRules)
+        {
+            self.run.sticky = None;
+        }
         let version = self.set.version_stamp(&reservation.worker);
         self.start_task(&reservation.identity, Some(reservation.poll), version, true)
     }

@@ -4,6 +4,8 @@
 
 mod child_reports;
 mod external;
+mod find_child;
+mod parent;
 mod parent_closed;
 mod start_child;
 
@@ -18,10 +20,8 @@ use crate::rules::Rule;
 use crate::tables::{
     ExternalTarget, Message, MessageBody, MessageRef, Record, Tables, WriteSet, keys, wrong_record,
 };
+use parent::find_open_parent;
 use steadfast_planted::{Bug, planted};
-
-/// Older rules follow only this many resets to find a child's parent.
-const OLDER_RESETS_MAX: usize = 100;
 
 pub(super) struct DeliverMessage<'a>(pub(super) &'a MessageRef);
 
@@ -72,13 +72,16 @@ impl Handler for DeliverMessage<'_> {
                 policy,
             } => {
                 let child = (namespace, workflow_id.as_str(), run_id.as_str());
-                parent_closed::apply(set, &source, child, policy)?;
+                parent_closed::apply(set, &source, initiated, child, policy)?;
             }
             MessageBody::SignalExternal(signal) => {
                 external::signal(set, &source, initiated, &signal)?
             }
             MessageBody::RequestCancelExternal(request) => {
                 external::request_cancel(set, &source, initiated, &request)?;
+            }
+            MessageBody::FindChild { below, start } => {
+                find_child::apply(set, &source, initiated, below, start)?;
             }
             MessageBody::ExternalResult { to, cause } => {
                 external::record_result(set, &to, initiated, cause)?;
@@ -124,7 +127,9 @@ fn find_addressee(tables: &dyn Tables, body: &MessageBody) -> Result<Option<Stor
         } => read::target::current_run(tables, *namespace, workflow_id),
         MessageBody::SignalExternal(signal) => find_receiver(tables, &signal.target),
         MessageBody::RequestCancelExternal(request) => find_receiver(tables, &request.target),
-        MessageBody::StartChild(_) | MessageBody::CloseChildren { .. } => Ok(None),
+        MessageBody::StartChild(_)
+        | MessageBody::FindChild { .. }
+        | MessageBody::CloseChildren { .. } => Ok(None),
     }
 }
 
@@ -139,21 +144,16 @@ fn find_quarantined(set: &WriteSet<'_>, message: &Message) -> Result<Option<RunR
     if quarantine::contains(set, &message.source)? {
         return Ok(Some(message.source.clone()));
     }
-    let mut receiver = find_addressee(set, &message.body)?;
-    while let Some(run) = receiver.as_ref().filter(|run| run.close.is_some()) {
-        receiver = find_fork(set, &run.run)?;
-    }
+    let receiver = if let MessageBody::ChildStarted { parent, .. }
+    | MessageBody::ChildClosed { parent, .. } = &message.body
+    {
+        find_open_parent(set, parent, message.initiated_event_id)?
+    } else {
+        find_addressee(set, &message.body)?.filter(|run| run.close.is_none())
+    };
     Ok(receiver
         .filter(|run| !run.quarantined.is_empty())
         .map(|run| run.run.clone()))
-}
-
-/// Limits the chain of resets that is followed. Under newer rules the capacity of the mutation does.
-fn resets_max(set: &WriteSet<'_>) -> usize {
-    match set.follows(Rule::NoDroppedWork) {
-        true => usize::MAX,
-        false => OLDER_RESETS_MAX,
-    }
 }
 
 /// Returns the run if it can receive messages: it exists, is open, and is not quarantined.
@@ -163,51 +163,6 @@ fn load_open_run<'set, 'tables>(
 ) -> Result<Option<Execution<'set, 'tables>>, Fault> {
     let found = Execution::load(set, run)?;
     Ok(found.filter(|run| run.is_open() && run.run.quarantined.is_empty()))
-}
-
-/// Returns the run that receives a child's reports. That is the run which started the child or,
-/// after resets, the newest run that shares the child's initiated event.
-fn load_open_parent<'set, 'tables>(
-    set: &'set mut WriteSet<'tables>,
-    parent: &RunRef,
-    initiated_event_id: i64,
-) -> Result<Option<Execution<'set, 'tables>>, Fault> {
-    let mut at = parent.clone();
-    for _ in 0..resets_max(set) {
-        let Some(next) = find_fork(set, &at)? else {
-            break;
-        };
-        if !next.shares_event(initiated_event_id) {
-            return Ok(None);
-        }
-        at = next.run.clone();
-    }
-    load_open_run(set, &at)
-}
-
-/// Returns whether `run` is `base` or was created from it by resets.
-fn is_fork_of(set: &WriteSet<'_>, run: &RunRef, base: &RunRef) -> Result<bool, Fault> {
-    let mut at = base.clone();
-    for _ in 0..resets_max(set) {
-        if at == *run {
-            return Ok(true);
-        }
-        let Some(next) = find_fork(set, &at)? else {
-            break;
-        };
-        at = next.run.clone();
-    }
-    Ok(false)
-}
-
-/// Returns the run that the last reset of `base` created, if that run still exists.
-fn find_fork(set: &WriteSet<'_>, base: &RunRef) -> Result<Option<StoredRun>, Fault> {
-    let Some(run) = read::run(set, base)?.filter(|run| !run.reset_run_id.is_empty()) else {
-        return Ok(None);
-    };
-    set.budget.spend_record(0);
-    let fork = read::resolve(set, base.namespace, &base.id, &run.reset_run_id)?;
-    Ok(fork.ok())
 }
 
 /// Schedules a workflow task, unless one has started, and writes the run.

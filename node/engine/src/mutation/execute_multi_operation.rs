@@ -10,6 +10,7 @@ use super::update_workflow_execution::{admit, update_id, update_reply};
 use crate::execution::{Execution, namespace_of};
 use crate::id::{QueueKey, RunRef};
 use crate::reply::{Fault, Refusal, Reply, Stop};
+use crate::rules::Rule;
 use crate::tables::{Namespace, Tables, UpdateState, WriteSet};
 use steadfast_proto::temporal::enums::v1::WorkflowIdConflictPolicy;
 use steadfast_proto::temporal::workflowservice::v1::{
@@ -53,7 +54,7 @@ impl Handler for ExecuteMultiOperation<'_> {
                     super::id_policy::terminate_existing(set, &run, &new_run.run_id)?;
                 }
                 let mut execution = open_new_run(set, new_run);
-                wrap_update_stop(admit(&mut execution, update))?;
+                admit_with_start(&mut execution, start, update)?;
                 execution.schedule_workflow_task()?;
                 let started = started_reply(&execution, &namespace, true, None);
                 let reply = reply(&execution, started, update)?;
@@ -105,16 +106,39 @@ fn update_existing(
     let uses_existing =
         start.workflow_id_conflict_policy == i32::from(WorkflowIdConflictPolicy::UseExisting);
     let same_request = execution.run.start_request_id == start.request_id;
-    if !execution.is_open() || !(same_request || known.is_some() || uses_existing) {
+    let is_repeated = execution.set.follows(Rule::RepeatedRequests)
+        && known
+            .as_ref()
+            .is_some_and(|known| known.request_id == start.request_id);
+    let joins = execution.is_open() && (same_request || known.is_some() || uses_existing);
+    if !is_repeated && !joins {
         return Ok(None);
     }
-    let admitted = wrap_update_stop(admit(&mut execution, update))?;
+    let admitted = admit_with_start(&mut execution, start, update)?;
     let reply = reply(&execution, started, update)?;
     if admitted {
         execution.schedule_speculative_task()?;
         execution.finish()?;
     }
     Ok(Some(reply))
+}
+
+/// Admits the update under the start's request id, which identifies the whole call.
+fn admit_with_start(
+    execution: &mut Execution<'_, '_>,
+    start: &StartWorkflowExecutionRequest,
+    update: &UpdateWorkflowExecutionRequest,
+) -> Result<bool, Stop> {
+    let admitted = wrap_update_stop(admit(execution, update))?;
+    let id = update.request.as_ref().map_or("", update_id);
+    if admitted
+        && execution.set.follows(Rule::RepeatedRequests)
+        && let Some(mut record) = execution.update(id)?
+    {
+        record.request_id.clone_from(&start.request_id);
+        execution.put_update(id, record);
+    }
+    Ok(admitted)
 }
 
 fn load<'set, 'tables>(

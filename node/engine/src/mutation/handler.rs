@@ -164,4 +164,5 @@ handlers! {
     claim_queued_task::ClaimQueuedTask { reservation, task }
     release_run::ReleaseRun(run)
     fire_schedule_on_low_disk::FireScheduleOnLowDisk(key)
+    operate_activities_once::OperateActivitiesOnce { request_id, selection, operation }
 }

@@ -5,11 +5,12 @@ use crate::id::RunRef;
 use crate::proto::json_payloads;
 use crate::read;
 use crate::reply::{Fault, Refusal, Stop};
+use crate::rules::Rule;
 use crate::tables::{Namespace, Run, WriteSet};
 use std::ops::Deref;
 use steadfast_planted::{Bug, planted};
 use steadfast_proto::temporal::enums::v1::{
-    NamespaceState, WorkflowExecutionStatus, WorkflowIdConflictPolicy as Conflict,
+    EventType, NamespaceState, WorkflowExecutionStatus, WorkflowIdConflictPolicy as Conflict,
     WorkflowIdReusePolicy as Reuse,
 };
 
@@ -100,6 +101,16 @@ pub(super) fn find_current_run(
     workflow_id: &str,
 ) -> Result<Option<impl Deref<Target = Run> + use<>>, Fault> {
     read::target::current_run(set, namespace.number, workflow_id)
+}
+
+/// Returns whether an earlier start attached this request id to the run.
+pub(super) fn is_attached(set: &WriteSet<'_>, run: &Run, request_id: &str) -> Result<bool, Fault> {
+    let event_type = EventType::WorkflowExecutionOptionsUpdated;
+    Ok(run.added.has_attached_requests
+        && set.follows(Rule::RepeatedRequests)
+        && set
+            .find_request(&run.run, request_id, event_type)?
+            .is_some())
 }
 
 pub(super) fn decide(

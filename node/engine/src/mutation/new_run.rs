@@ -211,6 +211,11 @@ impl NewRun {
         Ok(Self { run_id, opening })
     }
 
+    /// Returns whether the caller of the start gets the first workflow task.
+    pub(super) fn is_eager(&self) -> bool {
+        self.opening.started.eager_execution_accepted
+    }
+
     /// Sets the schedule that learns of the workflow's end.
     pub(super) fn with_schedule(mut self, schedule: ScheduleRef) -> Self {
         self.opening.schedule = Some(schedule);

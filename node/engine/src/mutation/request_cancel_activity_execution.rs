@@ -7,7 +7,8 @@ use crate::execution::activity;
 use crate::proto::json_payloads;
 use crate::read::activity::status_name;
 use crate::reply::{Refusal, Reply, Stop};
-use crate::tables::{ActivityState, EndRequest, WriteSet};
+use crate::rules::Rule;
+use crate::tables::{ActivityState, CallHash, EndRequest, WriteSet};
 use steadfast_proto::temporal::enums::v1::ActivityExecutionStatus;
 use steadfast_proto::temporal::workflowservice::v1::RequestCancelActivityExecutionRequest;
 
@@ -32,6 +33,14 @@ impl Handler for RequestCancelActivityExecution<'_> {
         if is_repeated {
             return Ok(Reply::Done);
         }
+        // A termination replaces the end request, so the activity remembers the call, too.
+        let mut pending = execution.activity()?;
+        if !request.request_id.is_empty()
+            && execution.set.follows(Rule::RepeatedRequests)
+            && !CallHash::of(&["cancel", &request.request_id]).add_to(&mut pending.added.calls)
+        {
+            return Ok(Reply::Done);
+        }
         if !execution.is_open() {
             let status = status_name(execution.run.status);
             let text = format!("activity is in terminal state {status}");
@@ -47,7 +56,6 @@ impl Handler for RequestCancelActivityExecution<'_> {
             identity: request.identity.clone(),
             reason: request.reason.clone(),
         });
-        let mut pending = execution.activity()?;
         if matches!(pending.state, ActivityState::Started { .. }) {
             activity::note_cancel_request(&mut execution, pending, REQUESTED);
         } else {

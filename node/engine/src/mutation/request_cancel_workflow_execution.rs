@@ -8,6 +8,7 @@ use crate::id::QueueKey;
 use crate::mutation::ExecutionTarget;
 use crate::mutation::bootstrap::ENGINE_VERSION;
 use crate::reply::{Fault, Refusal, Reply, Stop};
+use crate::rules::Rule;
 use crate::tables::{Tables, WriteSet};
 use steadfast_proto::temporal::history::v1::WorkflowExecutionCancelRequestedEventAttributes;
 use steadfast_proto::temporal::workflowservice::v1::RequestCancelWorkflowExecutionRequest;
@@ -27,7 +28,9 @@ impl Handler for RequestCancelWorkflowExecution<'_> {
         let named = request.workflow_execution.as_ref();
         let target = ExecutionTarget::of(&request.namespace, named);
         let execution = Execution::find(set, &target)?;
-        check_first_run(&execution, &request.first_execution_run_id)?;
+        if execution.is_open() || !execution.set.follows(Rule::CancelOfClosedRun) {
+            check_first_run(&execution, &request.first_execution_run_id)?;
+        }
         if !execution.is_open() || execution.run.cancel_requested {
             return Ok(Reply::Done);
         }

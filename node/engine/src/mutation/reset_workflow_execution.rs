@@ -3,9 +3,10 @@
 use super::handler::{Handler, Source};
 use super::target;
 use crate::execution::{Execution, Fork, ReapplyFilter, namespace_of};
-use crate::id::QueueKey;
+use crate::id::{ExecutionKind, QueueKey};
 use crate::read;
 use crate::reply::{Fault, Refusal, Reply, Stop};
+use crate::rules::Rule;
 use crate::tables::{Record, Run, Tables, WriteSet, keys};
 use steadfast_proto::temporal::workflow::v1::PostResetOperation;
 use steadfast_proto::temporal::workflow::v1::post_reset_operation::Variant;
@@ -13,6 +14,8 @@ use steadfast_proto::temporal::workflowservice::v1::ResetWorkflowExecutionReques
 
 /// Identity in the event that ends the replaced run.
 const HISTORY_RESETTER: &str = "history-resetter";
+/// Limits the runs before the current one in which a repeated reset looks for its request id.
+const EARLIER_RUNS_MAX: usize = 100;
 
 pub(super) struct ResetWorkflowExecution<'a>(pub(super) &'a ResetWorkflowExecutionRequest);
 
@@ -40,8 +43,7 @@ impl Handler for ResetWorkflowExecution<'_> {
         let (number, workflow_id) = (namespace.number, &named.workflow_id);
         let base = read::resolve(&*set, number, workflow_id, &named.run_id)??;
         let current = read::resolve(&*set, number, workflow_id, "")??;
-        if !request.request_id.is_empty() && current.reset_request_id == request.request_id {
-            let run_id = current.run_id.clone();
+        if let Some(run_id) = find_repeated(set, &current, &request.request_id)? {
             return Ok(Reply::Reset { run_id });
         }
         let finish_event_id = request.workflow_task_finish_event_id;
@@ -91,6 +93,33 @@ impl Handler for ResetWorkflowExecution<'_> {
         let current = target::find_run(tables, &self.0.namespace, workflow_id, "")?;
         Ok(target::normal_queue(current))
     }
+}
+
+/// Returns the id of the run that an earlier reset with this request id created.
+fn find_repeated(
+    set: &WriteSet<'_>,
+    current: &Run,
+    request_id: &str,
+) -> Result<Option<String>, Fault> {
+    if request_id.is_empty() {
+        return Ok(None);
+    }
+    if current.reset_request_id == request_id {
+        return Ok(Some(current.run_id.clone()));
+    }
+    if !set.follows(Rule::RepeatedRequests) {
+        return Ok(None);
+    }
+    let (kind, own) = (ExecutionKind::Workflow, &current.run);
+    let earlier = read::target::runs_below(set, kind, own.namespace, &own.id, Some(own.number));
+    for reference in earlier.take(EARLIER_RUNS_MAX) {
+        if let Some(run) = read::run(set, &reference?)?
+            && run.reset_request_id == request_id
+        {
+            return Ok(Some(run.run_id.clone()));
+        }
+    }
+    Ok(None)
 }
 
 #[expect(deprecated, reason = "clients still send it")]

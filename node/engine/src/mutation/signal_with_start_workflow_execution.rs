@@ -10,10 +10,14 @@ use super::target;
 use crate::execution::{Execution, namespace_of};
 use crate::id::{QueueKey, RunRef};
 use crate::reply::{Fault, Refusal, Reply, Stop};
+use crate::rules::Rule;
 use crate::tables::{Namespace, Tables, WriteSet};
 use prost::Message;
 use steadfast_proto::temporal::enums::v1::{EventType, WorkflowIdConflictPolicy};
 use steadfast_proto::temporal::workflowservice::v1::SignalWithStartWorkflowExecutionRequest;
+
+/// The event of a signal that came with the start.
+const FIRST_SIGNAL_EVENT_ID: i64 = 2;
 
 pub(super) struct SignalWithStartWorkflowExecution<'a>(
     pub(super) &'a SignalWithStartWorkflowExecutionRequest,
@@ -43,7 +47,20 @@ impl Handler for SignalWithStartWorkflowExecution<'_> {
         }
         let new_run = NewRun::of_signal_with_start(set, &namespace, request)?;
         let existing = super::id_policy::find_current_run(set, &namespace, &request.workflow_id)?;
-        match decide(existing.as_deref(), &request.request_id, policies)? {
+        let mut start_request_id = request.request_id.as_str();
+        if let Some(run) = existing.as_deref()
+            && set.follows(Rule::RepeatedRequests)
+        {
+            let event_type = EventType::WorkflowExecutionSignaled;
+            if let Some(signaled) = set.find_request(&run.run, &request.request_id, event_type)? {
+                let started = run.start_request_id == request.request_id
+                    && signaled.event_id == FIRST_SIGNAL_EVENT_ID;
+                return Ok(reply(&load(set, &run.run)?, &namespace, request, started));
+            }
+            // A plain start with the same id has not sent the signal.
+            start_request_id = "";
+        }
+        match decide(existing.as_deref(), start_request_id, policies)? {
             Decision::SameRequest(run) => {
                 let execution = load(set, &run)?;
                 Ok(reply(&execution, &namespace, request, true))

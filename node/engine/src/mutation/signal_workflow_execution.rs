@@ -7,6 +7,7 @@ use crate::execution::{Execution, namespace_of};
 use crate::id::QueueKey;
 use crate::mutation::ExecutionTarget;
 use crate::reply::{Fault, Refusal, Reply, Stop};
+use crate::rules::Rule;
 use crate::tables::{Tables, WriteSet};
 use prost::Message;
 use steadfast_planted::{Bug, planted};
@@ -29,8 +30,14 @@ impl Handler for SignalWorkflowExecution<'_> {
         let named = request.workflow_execution.as_ref();
         let target = ExecutionTarget::of(&request.namespace, named);
         let mut execution = Execution::find(set, &target)?;
-        check_signal(&execution)?;
         let event_type = EventType::WorkflowExecutionSignaled;
+        if let Err(refusal) = check_signal(&execution) {
+            let is_repeated = execution.set.follows(Rule::RepeatedRequests)
+                && execution.has_request(&request.request_id, event_type)?;
+            if !is_repeated {
+                return Err(refusal.into());
+            }
+        }
         let link = execution.link_to_request(&namespace, &request.request_id, event_type);
         let signal = Signal {
             name: &request.signal_name,
@@ -93,9 +100,11 @@ pub(super) fn add_signal(
     signal: Signal<'_>,
 ) -> Result<bool, Fault> {
     let event_type = EventType::WorkflowExecutionSignaled;
-    let before = execution.find_request(signal.request_id)?;
+    let before = execution
+        .set
+        .find_request(&execution.run.run, signal.request_id, event_type)?;
     let by_run = signal.external.is_some();
-    if before.is_some_and(|request| request.event_type == i32::from(event_type))
+    if before.is_some()
         && !planted(Bug::SignalRequestIdIgnored)
         && !(by_run && planted(Bug::MessageDeliveredTwice))
     {

@@ -1,7 +1,7 @@
 //! StartWorkflowExecution.
 
 use super::handler::{Handler, Source};
-use super::id_policy::{Decision, Policies, decide};
+use super::id_policy::{Decision, Policies, decide, is_attached};
 use super::new_run::{NewRun, open_new_run};
 use super::target;
 use crate::effect::AssignedTask;
@@ -13,6 +13,9 @@ use crate::tables::{Namespace, Tables, WriteSet};
 use steadfast_proto::temporal::enums::v1::EventType;
 use steadfast_proto::temporal::history::v1::WorkflowExecutionOptionsUpdatedEventAttributes;
 use steadfast_proto::temporal::workflowservice::v1::StartWorkflowExecutionRequest;
+
+/// The started event of the workflow task that an eager start returns.
+const EAGER_STARTED_EVENT_ID: i64 = 3;
 
 pub(super) struct StartWorkflowExecution<'a>(pub(super) &'a StartWorkflowExecutionRequest);
 
@@ -33,10 +36,15 @@ impl Handler for StartWorkflowExecution<'_> {
         )?;
         let new_run = NewRun::of_start(set, &namespace, request)?;
         let existing = super::id_policy::find_current_run(set, &namespace, &request.workflow_id)?;
+        if let Some(run) = existing.as_deref()
+            && is_attached(set, run, &request.request_id)?
+        {
+            return Ok(attached_reply(&load(set, &run.run)?, &namespace, request));
+        }
         match decide(existing.as_deref(), &request.request_id, policies)? {
             Decision::SameRequest(run) => {
                 let execution = load(set, &run)?;
-                let eager = if request.request_eager_execution {
+                let eager = if new_run.is_eager() && has_eager_task(&execution) {
                     execution.rebuild_assigned_task()?
                 } else {
                     None
@@ -81,6 +89,12 @@ impl Handler for StartWorkflowExecution<'_> {
     }
 }
 
+/// Returns whether the task of an eager start still runs. Later tasks belong to other workers.
+fn has_eager_task(execution: &Execution<'_, '_>) -> bool {
+    let task = execution.run.workflow_task.as_ref();
+    task.is_some_and(|task| task.attempt == 1 && task.started_event_id == EAGER_STARTED_EVENT_ID)
+}
+
 fn load<'set, 'tables>(
     set: &'set mut WriteSet<'tables>,
     run: &crate::id::RunRef,
@@ -106,6 +120,20 @@ pub(super) fn started_reply(
     }
 }
 
+/// Returns the reply to a start that attached its request id to this run.
+fn attached_reply(
+    execution: &Execution<'_, '_>,
+    namespace: &Namespace,
+    request: &StartWorkflowExecutionRequest,
+) -> Reply {
+    let mut reply = started_reply(execution, namespace, false, None);
+    if let Reply::Started { link, .. } = &mut reply {
+        let event_type = EventType::WorkflowExecutionOptionsUpdated;
+        *link = Some(execution.link_to_request(namespace, &request.request_id, event_type));
+    }
+    reply
+}
+
 /// Replies with the existing run. If the request asks for that, its id and links are attached to
 /// the run, once.
 fn use_existing(
@@ -114,17 +142,14 @@ fn use_existing(
     request: &StartWorkflowExecutionRequest,
 ) -> Result<Reply, Stop> {
     let event_type = EventType::WorkflowExecutionOptionsUpdated;
-    let mut reply = started_reply(&execution, namespace, false, None);
     let Some(options) = request
         .on_conflict_options
         .filter(|options| options.attach_request_id)
     else {
-        return Ok(reply);
+        return Ok(started_reply(&execution, namespace, false, None));
     };
-    if let Reply::Started { link, .. } = &mut reply {
-        *link = Some(execution.link_to_request(namespace, &request.request_id, event_type));
-    }
-    if execution.find_request(&request.request_id)?.is_some() {
+    let reply = attached_reply(&execution, namespace, request);
+    if execution.has_request(&request.request_id, event_type)? {
         return Ok(reply);
     }
     let attributes = WorkflowExecutionOptionsUpdatedEventAttributes {

@@ -1,13 +1,44 @@
 //! Finds the run that a mutation names, and the queue of its next task, before the mutation is
 //! applied.
 
-use super::{ActivityTarget, ExecutionTarget};
+use super::{ActivityTarget, ExecutionTarget, Mutation};
 use crate::id::{QueueKey, RunRef, TaskKind};
 use crate::read::{self, StoredRun, namespace, resolve};
 use crate::reply::Fault;
 use crate::tables::Tables;
 use steadfast_proto::temporal::common::v1::WorkflowExecution;
 use steadfast_proto::temporal::taskqueue::v1::TaskQueue;
+use steadfast_proto::temporal::workflowservice::v1 as wire;
+
+impl Mutation {
+    /// Returns the mutation for a caller's request to cancel a workflow.
+    #[must_use]
+    pub fn cancel(mut request: wire::RequestCancelWorkflowExecutionRequest) -> Self {
+        select_chain(
+            request.workflow_execution.as_mut(),
+            &request.first_execution_run_id,
+        );
+        Self::RequestCancelWorkflowExecution(request.into())
+    }
+
+    /// Returns the mutation for a caller's request to terminate a workflow.
+    #[must_use]
+    pub fn terminate(mut request: wire::TerminateWorkflowExecutionRequest) -> Self {
+        select_chain(
+            request.workflow_execution.as_mut(),
+            &request.first_execution_run_id,
+        );
+        Self::TerminateWorkflowExecution(request.into())
+    }
+}
+
+/// A first run id selects the current run of that chain, whichever run id comes with it. The run id
+/// is removed before the proposal, so this holds under every engine version.
+fn select_chain(execution: Option<&mut WorkflowExecution>, first_execution_run_id: &str) {
+    if let Some(execution) = execution.filter(|_| !first_execution_run_id.is_empty()) {
+        execution.run_id.clear();
+    }
+}
 
 impl ExecutionTarget {
     /// Returns the target that a request names.

@@ -4,6 +4,7 @@ use super::handler::{Handler, Source};
 use crate::activity_execution::ActivityExecution;
 use crate::read::activity::status_name;
 use crate::reply::{Refusal, Reply, Stop};
+use crate::rules::Rule;
 use crate::tables::{EndRequest, WriteSet};
 use steadfast_proto::temporal::enums::v1::ActivityExecutionStatus;
 use steadfast_proto::temporal::workflowservice::v1::TerminateActivityExecutionRequest;
@@ -21,10 +22,13 @@ impl Handler for TerminateActivityExecution<'_> {
             return repeat(&execution, &request.request_id);
         }
         execution.terminate(&request.reason, &request.identity)?;
+        // The outcome has the reason of the termination. Descriptions show that of a cancellation.
+        let canceled = execution.run.end_request.take();
+        let canceled = canceled.filter(|_| execution.set.follows(Rule::StandaloneActivityEnds));
         execution.run.end_request = Some(EndRequest {
             request_id: request.request_id.clone(),
             identity: request.identity.clone(),
-            reason: request.reason.clone(),
+            reason: canceled.map_or_else(|| request.reason.clone(), |canceled| canceled.reason),
         });
         execution.finish()?;
         Ok(Reply::Done)

@@ -115,7 +115,7 @@ pub fn list_info(run: &ActivityRun, activity: &Activity) -> ActivityExecutionLis
         status: run.status,
         search_attributes: Some(search_attributes(run)),
         task_queue: scheduled.task_queue.clone().unwrap_or_default().name,
-        state_transition_count: run.state_transitions,
+        state_transition_count: run.closed_at.map_or(0, |_| run.state_transitions),
         state_size_bytes: 0,
         execution_duration: execution_duration(run).map(Span::to_proto),
         execution_time: Some(run.execution_at.to_proto()),

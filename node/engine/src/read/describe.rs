@@ -351,10 +351,11 @@ fn pending_activity(activity: &Activity) -> workflow::PendingActivityInfo {
 
 fn pending_state(activity: &Activity) -> PendingActivityState {
     let is_paused = activity.added.pause.is_some();
+    // After a reset, an activity with such a request waits in its queue.
+    if activity.cancel_requested_event_id != 0 {
+        return PendingActivityState::CancelRequested;
+    }
     match activity.state {
-        ActivityState::Started { .. } if activity.cancel_requested_event_id != 0 => {
-            PendingActivityState::CancelRequested
-        }
         ActivityState::Started { .. } if is_paused => PendingActivityState::PauseRequested,
         ActivityState::Started { .. } => PendingActivityState::Started,
         ActivityState::Paused => PendingActivityState::Paused,

@@ -147,10 +147,30 @@ pub(super) fn runs<'a>(
     namespace: NamespaceNumber,
     id: &'a str,
 ) -> impl Iterator<Item = Result<RunRef, Fault>> + 'a {
+    runs_below(tables, kind, namespace, id, None)
+}
+
+/// As [`runs`], but only runs below a number, if there is one.
+pub(crate) fn runs_below<'a>(
+    tables: &'a dyn Tables,
+    kind: ExecutionKind,
+    namespace: NamespaceNumber,
+    id: &'a str,
+    below: Option<u64>,
+) -> impl Iterator<Item = Result<RunRef, Fault>> + 'a {
+    let reference = move |number| RunRef {
+        namespace,
+        id: id.to_owned(),
+        number,
+        kind,
+    };
     // Longer ids fit into no key.
     let fits = id.len() <= usize::from(u16::MAX);
     let prefix = fits.then(|| execution_prefix(kind, namespace, id));
-    let mut end = prefix.as_ref().map(|prefix| prefix_end(prefix));
+    let mut end = prefix.as_ref().map(|prefix| match below {
+        Some(number) => run_prefix(&reference(number)),
+        None => prefix_end(prefix),
+    });
     std::iter::from_fn(move || {
         // A fault ends the search.
         let (from, until) = (prefix.as_ref()?, end.take()?);
@@ -161,12 +181,7 @@ pub(super) fn runs<'a>(
         let Some(number) = run_number_of_key(&key, id) else {
             return Some(Err(Fault::Decode("a run's key is too short".to_owned())));
         };
-        let run = RunRef {
-            namespace,
-            id: id.to_owned(),
-            number,
-            kind,
-        };
+        let run = reference(number);
         end = Some(run_prefix(&run));
         Some(Ok(run))
     })

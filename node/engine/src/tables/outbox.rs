@@ -39,6 +39,9 @@ impl Message {
     pub fn payload_bytes(&self) -> usize {
         match &self.body {
             MessageBody::StartChild(start) => start.initiated.encoded_len(),
+            MessageBody::FindChild { start, .. } => start
+                .as_ref()
+                .map_or(0, |start| start.initiated.encoded_len()),
             MessageBody::ChildClosed { event, .. } => event.encoded_len(),
             MessageBody::SignalExternal(signal) => {
                 signal.input.as_ref().map_or(0, |input| input.encoded_len())
@@ -103,6 +106,13 @@ pub enum MessageBody {
         /// `SignalExternalWorkflowExecutionFailedCause` or
         /// `CancelExternalWorkflowExecutionFailedCause`; 0 for success.
         cause: i32,
+    },
+    /// To a child that is pending in the new run of a reset: repeat the reports.
+    FindChild {
+        /// The runs of the child's id from this number on are not the child's.
+        below: u64,
+        /// Starts the child if it does not exist; `None` if the parent has recorded its start.
+        start: Option<Box<StartChild>>,
     },
 }
 

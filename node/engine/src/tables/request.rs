@@ -1,7 +1,7 @@
 //! Request ids that a run has seen, to detect repeated signals, cancel requests and starts.
 
 use super::key::{Key, run_family, run_prefix, run_writer};
-use crate::id::RunRef;
+use crate::id::{RunRef, fnv1a};
 use serde::{Deserialize, Serialize};
 
 /// The event that a request led to.
@@ -21,6 +21,14 @@ pub fn request_key(run: &RunRef, request_id: &str) -> Key {
         .done()
 }
 
+/// Returns the key of a request id that counts only for one `EventType`.
+#[must_use]
+pub fn typed_request_key(run: &RunRef, request_id: &str, event_type: i32) -> Key {
+    [&request_key(run, request_id)[..], &event_type.to_be_bytes()]
+        .concat()
+        .into()
+}
+
 /// Returns the prefix of all request ids of a run.
 #[must_use]
 pub fn request_prefix(run: &RunRef) -> Key {
@@ -31,6 +39,36 @@ pub fn request_prefix(run: &RunRef) -> Key {
 #[must_use]
 pub fn request_of_key(run: &RunRef, key: &[u8]) -> Option<String> {
     // The family's byte and the text's length come before the text.
-    let text = key.get(run_prefix(run).len() + 3..)?;
+    let (length, rest) = key.get(run_prefix(run).len() + 1..)?.split_first_chunk()?;
+    let text = rest.get(..usize::from(u16::from_be_bytes(*length)))?;
     String::from_utf8(text.to_vec()).ok()
+}
+
+/// Identifies a call that writes no event. No limit of the history bounds the number of such calls,
+/// so a run keeps only the hashes of the newest ones.
+#[derive(Debug, Clone, Copy)]
+pub struct CallHash(u64);
+
+impl CallHash {
+    /// Limits the calls that a run remembers. Clients repeat a call within seconds.
+    const KEPT_MAX: usize = 256;
+
+    pub(crate) fn of(parts: &[&str]) -> Self {
+        // No text contains the byte 0xff.
+        Self(fnv1a(
+            parts.iter().flat_map(|part| part.bytes().chain([0xff])),
+        ))
+    }
+
+    /// Adds the call to the remembered ones. Returns false if it is among them.
+    pub(crate) fn add_to(self, calls: &mut Vec<u64>) -> bool {
+        if calls.contains(&self.0) {
+            return false;
+        }
+        if calls.len() >= Self::KEPT_MAX {
+            calls.remove(0);
+        }
+        calls.push(self.0);
+        true
+    }
 }

@@ -96,8 +96,8 @@ pub struct Run {
     pub reset_points: Vec<ResetPoint>,
     pub cancel_requested: bool,
     pub cancel_request_id: String,
-    /// A close was refused because events were buffered. Signals are refused until the next attempt
-    /// to close.
+    /// A close was refused because events were buffered. Signals are refused while the next workflow
+    /// task runs.
     pub close_attempted: bool,
     /// The first workflow task is not scheduled yet, because its back-off is not over.
     pub first_task_pending: bool,
@@ -153,6 +153,15 @@ pub struct RunFields {
     /// follows, and continue-as-new passes the request on.
     #[prost(string, optional, tag = "12")]
     pub chain_canceled_by: Option<String>,
+    /// Number of workflow tasks that failed or timed out since the last completed one.
+    #[prost(int32, tag = "9")]
+    pub failed_tasks: i32,
+    /// The newest calls of operators for activities; see [`CallHash`](super::CallHash).
+    #[prost(fixed64, repeated, tag = "10")]
+    pub activity_calls: Vec<u64>,
+    /// Category and cause of the last of the failed workflow tasks that has an event.
+    #[prost(string, repeated, tag = "11")]
+    pub problem: Vec<String>,
 }
 
 /// Answer to the last accepted completion of a workflow task.
@@ -225,6 +234,13 @@ impl Run {
         shared.is_some_and(|part| event_id <= part.until)
     }
 
+    /// Returns the number of the run that wrote an event of this run's history.
+    #[must_use]
+    pub fn author_of(&self, event_id: i64) -> u64 {
+        let part = self.branches.iter().find(|part| event_id <= part.until);
+        part.map_or(self.run.number, |part| part.branch)
+    }
+
     /// Returns the queue whose workflow tasks go to any worker of the run.
     #[must_use]
     pub fn normal_queue(&self) -> QueueKey {
@@ -243,6 +259,7 @@ impl Run {
 /// A child's reference to its parent.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ParentRef {
+    /// The run that wrote the initiated event. After a reset, `run_id` can name a later run.
     pub run: RunRef,
     pub run_id: String,
     pub initiated_event_id: i64,

@@ -6,6 +6,8 @@ use steadfast_engine::mutation::{
     ActivityOperation, ActivitySelection, Mutation, SelectedActivities,
 };
 use steadfast_engine::proto::Proto;
+use steadfast_engine::read::namespace::meta;
+use steadfast_engine::rules::Rule;
 use steadfast_engine::time::Span;
 use steadfast_proto::temporal::activity::v1::ActivityOptions;
 use steadfast_proto::temporal::common::v1::{ActivityType, RetryPolicy};
@@ -38,6 +40,13 @@ impl Walk {
                 activity_id,
                 ..Default::default()
             })),
+            8 if meta(&self.memory).unwrap().follows(Rule::RepeatedRequests) => {
+                Mutation::OperateActivitiesOnce {
+                    request_id,
+                    selection: self.selected_activities(activity_id),
+                    operation: self.operation(),
+                }
+            }
             _ => Mutation::OperateActivities {
                 selection: self.selected_activities(activity_id),
                 operation: self.operation(),

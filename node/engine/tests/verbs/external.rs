@@ -133,6 +133,7 @@ fn message_text(script: &Script, message: MessageRef) -> String {
     };
     let text = match &message.body {
         MessageBody::StartChild(start) => format!("start {}", start.initiated.workflow_id),
+        MessageBody::FindChild { .. } => "find child".to_owned(),
         MessageBody::ChildStarted { .. } => "child started".to_owned(),
         MessageBody::StartChildFailed { .. } => "child not started".to_owned(),
         MessageBody::ChildClosed { .. } => "child closed".to_owned(),

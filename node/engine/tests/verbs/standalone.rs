@@ -129,9 +129,16 @@ pub(super) fn operate(script: &mut Script, args: &Args) {
         "update" | "restore" => update(args, verb == "restore"),
         other => panic!("unknown operation {other}"),
     };
-    let mutation = Mutation::OperateActivities {
-        selection,
-        operation,
+    let mutation = match args.get("request") {
+        Some(request_id) => Mutation::OperateActivitiesOnce {
+            request_id,
+            selection,
+            operation,
+        },
+        None => Mutation::OperateActivities {
+            selection,
+            operation,
+        },
     };
     match script.apply(mutation) {
         Some(Reply::ActivityOptions(options)) => {
@@ -178,7 +185,7 @@ fn update(args: &Args, restore_original: bool) -> ActivityOperation {
     }
 }
 
-/// `describe_standalone ID`
+/// `describe_standalone ID [details]`
 pub(super) fn describe(script: &mut Script, args: &Args) {
     let (memory, id) = (&script.world.memory, args.name_or("act"));
     let default = read::namespace::by_name(memory, "default").unwrap();
@@ -189,6 +196,12 @@ pub(super) fn describe(script: &mut Script, args: &Args) {
     };
     let attempts = read::activity::attempts(memory, &run).unwrap();
     let info = read::activity::execution_info(&run, &attempts);
+    let listed = read::activity::list_info(&run, &attempts);
+    assert_eq!(
+        listed.state_transition_count > 0,
+        listed.close_time.is_some(),
+        "a list counts the transitions of closed activities only"
+    );
     let status = read::activity::status_name(info.status);
     let state = match info.run_state() {
         PendingActivityState::Unspecified => String::new(),
@@ -197,6 +210,15 @@ pub(super) fn describe(script: &mut Script, args: &Args) {
     let mut text = format!("{status}{state}, attempt {}", info.attempt);
     if info.total_heartbeat_count > 0 {
         text.push_str(&format!(", {} heartbeats", info.total_heartbeat_count));
+    }
+    if args.has("details") {
+        let (completed, reason) = (
+            info.last_attempt_complete_time.is_some(),
+            &info.canceled_reason,
+        );
+        text.push_str(&format!(
+            ", attempt completed={completed}, cancel reason {reason:?}"
+        ));
     }
     if let Some(failure) = &info.last_failure {
         text.push_str(&format!(", last failure {}", failure_text(Some(failure))));

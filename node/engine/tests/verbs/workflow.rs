@@ -8,6 +8,7 @@ use steadfast_proto::temporal::common::v1::{
     Priority, RetryPolicy, SearchAttributes, WorkflowExecution, WorkflowType,
 };
 use steadfast_proto::temporal::taskqueue::v1::TaskQueue;
+use steadfast_proto::temporal::workflow::v1::OnConflictOptions;
 use steadfast_proto::temporal::workflowservice::v1 as wire;
 
 pub(super) fn execution(args: &Args) -> Option<WorkflowExecution> {
@@ -19,7 +20,7 @@ pub(super) fn execution(args: &Args) -> Option<WorkflowExecution> {
 }
 
 /// `start [ID] queue= type= request= run_timeout= execution_timeout= task_timeout= reuse= conflict=
-/// cron= delay= attempts= first_retry= input= priority= attribute.NAME=`
+/// cron= delay= attempts= first_retry= input= priority= attribute.NAME= [eager] [attach]`
 pub(super) fn start(script: &mut Script, args: &Args) {
     let request = start_request(script, args);
     let reply = script.apply(Mutation::StartWorkflowExecution(Proto(request)));
@@ -44,6 +45,10 @@ pub(super) fn start_request(script: &Script, args: &Args) -> wire::StartWorkflow
         workflow_start_delay: args.span("delay"),
         retry_policy: retry_policy(args),
         request_eager_execution: args.has("eager"),
+        on_conflict_options: args.has("attach").then(|| OnConflictOptions {
+            attach_request_id: true,
+            ..Default::default()
+        }),
         priority: args.get("priority").map(|key| Priority {
             priority_key: key.parse().unwrap(),
             ..Default::default()
@@ -142,42 +147,53 @@ pub(super) fn signal(script: &mut Script, args: &Args) {
     script.apply(Mutation::SignalWorkflowExecution(Proto(request)));
 }
 
-/// `cancel [ID] reason= request=`
+/// Returns the id of the run that a pair names, counted from the oldest; empty without the pair.
+fn nth_run_id(script: &Script, args: &Args, key: &str) -> String {
+    let runs = script.world.runs().into_iter();
+    let mut runs = runs.filter(|run| run.run.id == args.name_or("wf"));
+    let before = args.number::<usize>(key).checked_sub(1);
+    before
+        .and_then(|before| runs.nth(before))
+        .map_or_else(String::new, |run| run.run_id)
+}
+
+fn nth_execution(script: &Script, args: &Args) -> Option<WorkflowExecution> {
+    let run_id = args.get_or("run", &nth_run_id(script, args, "nth"));
+    execution(args).map(|named| WorkflowExecution { run_id, ..named })
+}
+
+/// `cancel [ID] reason= request= nth= first=`
 pub(super) fn cancel(script: &mut Script, args: &Args) {
     let request = wire::RequestCancelWorkflowExecutionRequest {
         namespace: args.get_or("namespace", "default"),
-        workflow_execution: execution(args),
+        workflow_execution: nth_execution(script, args),
+        first_execution_run_id: nth_run_id(script, args, "first"),
         identity: args.get_or("identity", "client"),
         request_id: args.get_or("request", ""),
         reason: args.get_or("reason", ""),
         ..Default::default()
     };
-    script.apply(Mutation::RequestCancelWorkflowExecution(Proto(request)));
+    script.apply(Mutation::cancel(request));
 }
 
-/// `terminate [ID] reason=`
+/// `terminate [ID] reason= nth= first=`
 pub(super) fn terminate(script: &mut Script, args: &Args) {
     let request = wire::TerminateWorkflowExecutionRequest {
         namespace: args.get_or("namespace", "default"),
-        workflow_execution: execution(args),
+        workflow_execution: nth_execution(script, args),
+        first_execution_run_id: nth_run_id(script, args, "first"),
         identity: args.get_or("identity", "client"),
         reason: args.get_or("reason", ""),
         ..Default::default()
     };
-    script.apply(Mutation::TerminateWorkflowExecution(Proto(request)));
+    script.apply(Mutation::terminate(request));
 }
 
 /// `reset [ID] at= nth= reason= request= exclude=1,2 reapply=`: resets to the workflow task that
 /// finishes with event `at`. `nth` counts the runs from the oldest.
 pub(super) fn reset(script: &mut Script, args: &Args) {
     let workflow_id = args.name_or("wf");
-    let nth: usize = args.number("nth");
-    let runs = script.world.runs().into_iter();
-    let mut runs = runs.filter(|run| run.run.id == workflow_id);
-    let run_id = nth
-        .checked_sub(1)
-        .and_then(|before| runs.nth(before))
-        .map_or_else(String::new, |run| run.run_id);
+    let run_id = nth_run_id(script, args, "nth");
     let exclude = args.get_or("exclude", "");
     let exclude = exclude.split(',').filter_map(|number| number.parse().ok());
     #[expect(deprecated, reason = "clients still send the reapply type")]

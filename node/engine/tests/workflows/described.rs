@@ -1,5 +1,6 @@
 //! Descriptions of runs.
 
+use crate::requests::{activity, reset};
 use crate::story::{command, complete_workflow, marker, poll, seconds, start_request};
 use crate::world::World;
 use steadfast_engine::effect::AssignedTask;
@@ -11,7 +12,9 @@ use steadfast_engine::{Reply, Timestamp};
 use steadfast_proto::temporal::command::v1 as commands;
 use steadfast_proto::temporal::command::v1::command::Attributes;
 use steadfast_proto::temporal::common::v1 as common;
-use steadfast_proto::temporal::enums::v1::{CommandType, EventType, WorkflowIdConflictPolicy};
+use steadfast_proto::temporal::enums::v1::{
+    CommandType, EventType, PendingActivityState, WorkflowIdConflictPolicy,
+};
 use steadfast_proto::temporal::history::v1::history_event::Attributes as Event;
 use steadfast_proto::temporal::workflow::v1::{OnConflictOptions, RequestIdInfo};
 use steadfast_proto::temporal::workflowservice::v1 as wire;
@@ -243,4 +246,54 @@ fn run_ids_are_uuids_of_version_7_that_sort_by_time() {
     }
     assert!(ids.iter().all(|id| id.as_bytes()[14] == b'7'), "{ids:?}");
     assert!(ids.is_sorted(), "{ids:?}");
+}
+
+#[test]
+fn a_request_to_cancel_an_activity_shows_after_a_reset() {
+    let mut world = World::new();
+    world.start();
+    world.decide("q", vec![activity(0)]);
+    world.claim_activity().unwrap();
+    let cancel = commands::RequestCancelActivityTaskCommandAttributes {
+        scheduled_event_id: 5,
+    };
+    let cancel = Attributes::RequestCancelActivityTaskCommandAttributes(cancel);
+    for commands in [
+        vec![command(CommandType::RequestCancelActivityTask, cancel)],
+        Vec::new(),
+    ] {
+        world.signal(&commands.len().to_string()).unwrap();
+        world.decide("q", commands);
+    }
+    world.call(reset("", 14)).unwrap();
+    let state = described(&world, 1).pending_activities[0].state();
+    assert_eq!(state, PendingActivityState::CancelRequested);
+}
+
+#[test]
+#[expect(deprecated, reason = "SDKs still send `control`")]
+fn a_failed_request_to_cancel_has_no_control() {
+    let mut world = World::new();
+    world.start();
+    let cancel = commands::RequestCancelExternalWorkflowExecutionCommandAttributes {
+        workflow_id: "missing".into(),
+        control: "1".into(),
+        ..Default::default()
+    };
+    let cancel = Attributes::RequestCancelExternalWorkflowExecutionCommandAttributes(cancel);
+    world.decide(
+        "q",
+        vec![command(
+            CommandType::RequestCancelExternalWorkflowExecution,
+            cancel,
+        )],
+    );
+    crate::children::deliver(&mut world);
+    let (events, _) = world.history(&world.newest("main").run);
+    let Some(Event::RequestCancelExternalWorkflowExecutionFailedEventAttributes(failed)) =
+        &events[5].attributes
+    else {
+        panic!("{events:?}");
+    };
+    assert_eq!(failed.control, "");
 }

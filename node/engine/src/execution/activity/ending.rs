@@ -6,6 +6,7 @@ use crate::owner::{ActivityEnd, Owner};
 use crate::proto::Proto;
 use crate::reply::Fault;
 use crate::retry;
+use crate::rules::Rule;
 use crate::tables::{Activity, ActivityState};
 use crate::task_queue;
 use crate::time::{Span, Timestamp};
@@ -79,17 +80,22 @@ pub(crate) fn cancel<'tables>(
     )
 }
 
-/// Ends an activity as timed out, with the last failure of earlier attempts as the cause.
-pub(super) fn time_out<'tables>(
-    owner: &mut impl Owner<'tables>,
-    activity: &mut Activity,
-    mut failure: Failure,
-    retry_state: RetryState,
-) -> Result<(), Fault> {
+/// Adds the last heartbeat to a time-out, and the last failure of earlier attempts as its cause.
+pub(super) fn with_attempts(activity: &Activity, mut failure: Failure) -> Failure {
     if let Some(FailureInfo::TimeoutFailureInfo(info)) = &mut failure.failure_info {
         info.last_heartbeat_details = activity.heartbeat_details.clone().map(|details| details.0);
     }
     failure.cause = activity.last_failure.clone().map(|last| Box::new(last.0));
+    failure
+}
+
+/// Ends an activity as timed out.
+pub(super) fn time_out<'tables>(
+    owner: &mut impl Owner<'tables>,
+    activity: &mut Activity,
+    failure: Failure,
+    retry_state: RetryState,
+) -> Result<(), Fault> {
     let transition = choose_transition(activity, &table::TIMED_OUT, &table::TIMED_OUT_WAITING);
     end(
         owner,
@@ -135,10 +141,14 @@ pub(super) fn retry<'tables>(
     let is_paused = activity.added.pause.is_some();
     let is_standalone = owner.reference().kind == ExecutionKind::Activity;
     let is_reset = is_standalone && activity.added.reset_requested;
+    // In a workflow, the end of the pause decides when the next attempt begins.
+    let has_no_backoff =
+        is_paused && !is_standalone && owner.set().follows(Rule::OperatedActivityTimes);
     let wait = match next_attempt(&activity, failure, now) {
         Ok(wait) => wait,
         // The limit of attempts does not end a paused activity.
         Err(RetryState::MaximumAttemptsReached) if is_paused => Span::ZERO,
+        Err(RetryState::Timeout) if has_no_backoff => Span::ZERO,
         // After a reset, the count begins again.
         Err(RetryState::MaximumAttemptsReached) if is_reset => Span::ZERO,
         Err(retry_state) => return Err((activity, retry_state)),
@@ -158,7 +168,9 @@ pub(super) fn retry<'tables>(
     activity.last_worker_identity = std::mem::take(&mut activity.started_identity);
     clear_start(&mut activity);
     activity.attempt = number_of_next_attempt(owner, &mut activity);
-    activity.attempt_scheduled_at = until;
+    if !has_no_backoff {
+        activity.attempt_scheduled_at = until;
+    }
     if is_paused {
         owner
             .set_mut()
@@ -177,7 +189,7 @@ pub(super) fn retry<'tables>(
 
 /// Returns the number of the next attempt.
 fn number_of_next_attempt<'tables>(owner: &impl Owner<'tables>, activity: &mut Activity) -> i32 {
-    let was_reset = finish_reset(activity);
+    let was_reset = finish_reset(owner, activity);
     match owner.reference().kind {
         ExecutionKind::Activity if was_reset => 1,
         ExecutionKind::Activity

@@ -2,11 +2,12 @@
 //! operations write no event and schedule no workflow task.
 
 use super::options::{OptionPath, change_options, current_options, set_options};
-use super::{schedule_now, store_with_due_times, table, withdraw};
+use super::{forget_heartbeat, schedule_now, store_with_due_times, table, withdraw};
 use crate::id::ExecutionKind;
 use crate::owner::Owner;
 use crate::reply::{Fault, Refusal, Stop};
 use crate::retry;
+use crate::rules::Rule;
 use crate::tables::{Activity, ActivityState, PauseFields};
 use crate::time::{Span, Timestamp};
 use crate::transition::Transition;
@@ -94,12 +95,12 @@ pub(crate) fn unpause<'tables>(
         activity.attempt = 1;
     }
     if options.reset_heartbeat {
-        activity.heartbeat_details = None;
+        forget_heartbeat(owner, &mut activity);
     }
     let now = owner.set().now;
     let begin = match owner.reference().kind {
         ExecutionKind::Workflow => {
-            activity.last_failure = None;
+            forget_failure(owner, &mut activity);
             now
         }
         // The back-off and the start delay stay.
@@ -107,7 +108,7 @@ pub(crate) fn unpause<'tables>(
             activity.attempt_scheduled_at.max(now)
         }
     };
-    schedule_attempt(owner, activity, begin.after(options.wait))
+    schedule_attempt(owner, activity, begin.after(options.wait).max(now))
 }
 
 /// Resets an activity to its first attempt. A running attempt goes on, and its worker learns of the
@@ -136,15 +137,33 @@ pub(crate) fn reset<'tables>(
         return Ok(());
     }
     activity.attempt = 1;
-    activity.last_failure = None;
+    forget_failure(owner, &mut activity);
     if options.reset_heartbeat {
-        activity.heartbeat_details = None;
+        forget_heartbeat(owner, &mut activity);
     }
     // The back-off ends, but a start delay stays.
     let now = owner.set().now;
     let begin = now.after(options.wait).max(activity.scheduled_at);
-    activity.attempt_scheduled_at = begin;
-    schedule_attempt(owner, activity, begin)
+    if activity.added.pause.is_none() || !keeps_times(owner) {
+        activity.attempt_scheduled_at = begin;
+    }
+    schedule_attempt(owner, activity, begin.max(now))
+}
+
+/// Returns whether an attempt keeps the time at which it was scheduled while it goes on waiting.
+fn keeps_times<'tables>(owner: &impl Owner<'tables>) -> bool {
+    owner.reference().kind == ExecutionKind::Workflow
+        && owner.set().follows(Rule::OperatedActivityTimes)
+}
+
+/// Removes the last failure if the activity of a workflow gets a new attempt now.
+fn forget_failure<'tables>(owner: &impl Owner<'tables>, activity: &mut Activity) {
+    let keeps = activity.added.pause.is_some()
+        || matches!(activity.state, ActivityState::Started { .. })
+        || owner.reference().kind != ExecutionKind::Workflow;
+    if !keeps || !owner.set().follows(Rule::ActivitiesKeepFailures) {
+        activity.last_failure = None;
+    }
 }
 
 /// Changes the named options. Returns all options after the change.
@@ -191,16 +210,22 @@ pub(crate) fn restore_options<'tables>(
 /// schedules its attempt again, because the options may change both.
 fn reschedule<'tables>(
     owner: &mut impl Owner<'tables>,
-    activity: Box<Activity>,
+    mut activity: Box<Activity>,
 ) -> Result<(), Fault> {
+    if keeps_times(owner) {
+        forget_failure(owner, &mut activity);
+    }
+    let now = owner.set().now;
     let begin = match activity.state {
-        ActivityState::Queued { .. } => owner.set().now,
+        ActivityState::Queued { .. } if keeps_times(owner) => activity.attempt_scheduled_at,
+        ActivityState::Queued { .. } => now,
+        // With new options, the attempt may be due in the past. Its time-outs begin now.
         ActivityState::Backoff { until } => match &activity.scheduled.retry_policy {
             Some(policy) if activity.last_attempt_completed_at != Timestamp(0) => {
                 let wait = retry::interval(policy, activity.attempt);
-                activity.last_attempt_completed_at.after(wait)
+                activity.last_attempt_completed_at.after(wait).max(now)
             }
-            Some(_) | None => until,
+            Some(_) | None => until.max(now),
         },
         ActivityState::Started { .. } | ActivityState::Paused => {
             store_with_due_times(owner, activity);
@@ -224,8 +249,6 @@ fn schedule_attempt<'tables>(
         return Ok(());
     }
     let was_paused = activity.state == ActivityState::Paused;
-    // With new options, the attempt may be due in the past. Its time-outs begin now.
-    let begin = begin.max(owner.set().now);
     activity.attempt_scheduled_at = begin;
     if begin > owner.set().now {
         let transition = choose(

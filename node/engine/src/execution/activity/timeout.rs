@@ -4,9 +4,11 @@
 //! heartbeat does not move the heartbeat's item: the item moves when it comes due.
 
 use super::{clear_start, dispatch, ending, load, put, table};
+use crate::id::ExecutionKind;
 use crate::owner::Owner;
 use crate::reply::Fault;
 use crate::retry::timeout_name;
+use crate::rules::Rule;
 use crate::tables::{Activity, ActivityState, DueKind};
 use crate::time::{Span, Timestamp};
 use steadfast_planted::{Bug, planted};
@@ -224,11 +226,18 @@ pub(crate) fn fire<'tables>(
         (DueKind::ActivityScheduleToStart { attempt, .. }, ActivityState::Queued { .. })
             if *attempt == activity.attempt =>
         {
-            let failure = failure_of(TimeoutType::ScheduleToStart);
+            let failure =
+                ending::with_attempts(&activity, failure_of(TimeoutType::ScheduleToStart));
             ending::time_out(owner, &mut activity, failure, RetryState::Timeout)?;
         }
         (DueKind::ActivityScheduleToClose { .. }, _) => {
-            ending::time_out(owner, &mut activity, no_time_left(), RetryState::Timeout)?;
+            let failure = if ends_standalone(owner) {
+                failure_of(TimeoutType::ScheduleToClose)
+            } else {
+                no_time_left()
+            };
+            let failure = ending::with_attempts(&activity, failure);
+            ending::time_out(owner, &mut activity, failure, RetryState::Timeout)?;
         }
         (DueKind::ActivityStartToClose { claim, .. }, ActivityState::Started { .. })
             if *claim == activity.claim =>
@@ -282,13 +291,30 @@ fn time_out_attempt<'tables>(
     activity: Box<Activity>,
     timeout: TimeoutType,
 ) -> Result<(), Fault> {
-    let failure = failure_of(timeout);
+    let mut failure = failure_of(timeout);
+    if ends_standalone(owner) {
+        failure.source.clear();
+    }
     let Err((mut activity, retry_state)) = ending::retry(owner, activity, Some(&failure)) else {
         return Ok(());
     };
     let out_of_time = retry_state == RetryState::Timeout;
-    let failure = if out_of_time { no_time_left() } else { failure };
+    let of_attempt = ending::with_attempts(&activity, failure);
+    let failure = if out_of_time {
+        ending::with_attempts(&activity, no_time_left())
+    } else {
+        of_attempt.clone()
+    };
+    if ends_standalone(owner) {
+        activity.last_failure = Some(of_attempt.into());
+    }
     ending::time_out(owner, &mut activity, failure, retry_state)
+}
+
+/// Returns whether time-outs take the form that they have for standalone activities.
+fn ends_standalone<'tables>(owner: &impl Owner<'tables>) -> bool {
+    owner.reference().kind == ExecutionKind::Activity
+        && owner.set().follows(Rule::StandaloneActivityEnds)
 }
 
 fn failure_of(timeout: TimeoutType) -> Failure {

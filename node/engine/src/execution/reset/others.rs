@@ -1,7 +1,7 @@
 //! Relations of a reset run to other executions: the children that were pending at the reset point, and
 //! the signals and cancel requests that had no answer.
 //!
-//! A running child becomes a child of the new run: its reports follow the reset (see
+//! A pending child becomes a child of the new run, and repeats its reports (see
 //! `mutation::deliver_message`). Requests without an answer are sent again.
 
 use super::super::child::{self, initiated_event_id_of, started_event_id_of};
@@ -9,8 +9,10 @@ use super::super::{Execution, external, namespace_of};
 use super::reset_too_large;
 use crate::command::{request_cancel_message, signal_message, start_child_message};
 use crate::event::Attributes;
+use crate::id::NamespaceNumber;
 use crate::proto::Proto;
 use crate::reply::{Fault, Stop};
+use crate::rules::Rule;
 use crate::tables::{Child, External, ExternalKind, MessageBody, Namespace};
 use crate::transition::ABSENT;
 use std::collections::BTreeMap;
@@ -133,13 +135,7 @@ impl Execution<'_, '_> {
             if self.set.is_full() {
                 return Err(reset_too_large());
             }
-            let child = self.child(initiated_event_id)?;
-            let Some(child) = child.filter(|child| child.run_id.is_empty()) else {
-                continue;
-            };
-            let metadata = pending.user_metadata.as_ref().map(Proto::detached);
-            let start = start_child_message(self, child.namespace, &pending.initiated, metadata);
-            self.send(initiated_event_id, MessageBody::StartChild(Box::new(start)));
+            self.ask_for_child(initiated_event_id, &pending)?;
         }
         for (initiated_event_id, initiated) in others.signals {
             if self.set.is_full() {
@@ -179,8 +175,35 @@ impl Execution<'_, '_> {
         Ok(())
     }
 
-    /// Returns the namespace that an initiated event names; `None` when it no longer exists. Then the
-    /// child or request is dropped.
+    /// Asks what became of a child that is still pending. Older rules only request its start again.
+    fn ask_for_child(
+        &mut self,
+        initiated_event_id: i64,
+        pending: &PendingChild,
+    ) -> Result<(), Fault> {
+        let Some(child) = self.child(initiated_event_id)? else {
+            return Ok(());
+        };
+        let start = child.run_id.is_empty().then(|| {
+            let metadata = pending.user_metadata.as_ref().map(Proto::detached);
+            Box::new(start_child_message(
+                self,
+                child.namespace,
+                &pending.initiated,
+                metadata,
+            ))
+        });
+        if self.set.follows(Rule::ChildrenFollowResets) {
+            let below = u64::MAX;
+            self.send(initiated_event_id, MessageBody::FindChild { below, start });
+        } else if let Some(start) = start {
+            self.send(initiated_event_id, MessageBody::StartChild(start));
+        }
+        Ok(())
+    }
+
+    /// Returns the namespace that an initiated event names. A deleted one gets a number that no
+    /// namespace has, so that the child or request fails. Older rules return `None` and drop it.
     fn namespace_named(&self, name: &str) -> Result<Option<Namespace>, Fault> {
         if name.is_empty() {
             return self.set.namespace(self.run.run.namespace);
@@ -188,7 +211,16 @@ impl Execution<'_, '_> {
         match namespace_of(self.set, name) {
             Ok(namespace) => Ok(Some(namespace)),
             Err(Stop::Faulted(fault)) => Err(fault),
-            Err(Stop::Refused(_) | Stop::RefusedWithChanges(_)) => Ok(None),
+            Err(Stop::Refused(_) | Stop::RefusedWithChanges(_)) => {
+                let own = self.set.namespace(self.run.run.namespace)?;
+                let own = own.filter(|_| self.set.follows(Rule::ChildrenFollowResets));
+                Ok(own.map(|own| Namespace {
+                    number: NamespaceNumber(0),
+                    name: name.to_owned(),
+                    id: String::new(),
+                    ..own
+                }))
+            }
         }
     }
 

@@ -162,7 +162,7 @@ impl Execution<'_, '_> {
                 if !reapply.excludes(Exclude::Signal) =>
             {
                 // A signal that was sent again after the run continued as new is in both runs.
-                if self.find_request(&signal.request_id)?.is_some() {
+                if self.has_request(&signal.request_id, EventType::WorkflowExecutionSignaled)? {
                     return Ok(());
                 }
                 let (event_type, request_id) = (

@@ -109,11 +109,20 @@ impl Execution<'_, '_> {
             }
             Attributes::WorkflowTaskCompletedEventAttributes(completed) => {
                 pending.task = None;
+                self.run.added.failed_tasks = 0;
                 self.run.last_completed_started_event_id = completed.started_event_id;
                 self.replay_completed_task(id, &completed);
             }
             Attributes::WorkflowTaskFailedEventAttributes(_)
-            | Attributes::WorkflowTaskTimedOutEventAttributes(_) => pending.task = None,
+            | Attributes::WorkflowTaskTimedOutEventAttributes(_) => {
+                if pending
+                    .task
+                    .take()
+                    .is_some_and(|task| task.started_event_id != 0)
+                {
+                    self.count_failed_task();
+                }
+            }
             Attributes::ActivityTaskScheduledEventAttributes(scheduled) => {
                 let waiting = WaitingActivity {
                     scheduled,

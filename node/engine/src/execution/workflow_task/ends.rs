@@ -5,6 +5,7 @@ use super::table;
 use crate::event::Attributes;
 use crate::id::WorkerVersion;
 use crate::reply::Fault;
+use crate::rules::Rule;
 use crate::tables::{DueKind, StickyQueue, WorkflowTask, WorkflowTaskKind, WorkflowTaskPhase};
 use crate::task_queue;
 use crate::time::Span;
@@ -63,6 +64,7 @@ impl Execution<'_, '_> {
         self.set.record_transition(row, task.state_name());
         self.write_speculative_events(&mut task, &failure.identity);
         let cause = WorkflowTaskFailedCause::try_from(failure.cause).unwrap_or_default();
+        self.count_failed_task();
         self.note_problem(task.attempt, "WorkflowTaskFailed", &format!("{cause:?}"));
         if task.kind == WorkflowTaskKind::Normal {
             #[expect(deprecated, reason = "Temporal still writes the checksum")]
@@ -98,6 +100,9 @@ impl Execution<'_, '_> {
         };
         self.set.record_transition(row, task.state_name());
         self.write_speculative_events(&mut task, "");
+        if !untaken {
+            self.count_failed_task();
+        }
         self.note_problem(
             task.attempt,
             "WorkflowTaskTimedOut",
@@ -120,6 +125,9 @@ impl Execution<'_, '_> {
     }
 
     fn count_attempt(&mut self, task: &WorkflowTask) {
+        if self.set.follows(Rule::ClosingEndsWithTask) {
+            self.run.close_attempted = false;
+        }
         let was_sticky = self.run.sticky.take().is_some();
         self.run.workflow_task_attempt = if was_sticky {
             1
@@ -173,7 +181,7 @@ impl Execution<'_, '_> {
             self.set.record_transition(&table::MOVED, task.state_name());
             let queue = self.workflow_queue(&task.queue);
             task_queue::remove(self.set, &queue, sequence);
-            // The time-out of a speculative task does not depend on the sticky queue, so it stays.
+            // A speculative task needs a time-out in every queue, so its time-out stays.
             let is_speculative = task.kind == WorkflowTaskKind::Speculative;
             if !task.schedule_to_start.is_zero() && !is_speculative {
                 let at = task.scheduled_at.after(task.schedule_to_start);

@@ -6,7 +6,7 @@
 //! | any other change of the run | Scheduled is written, the task becomes ordinary | the same, and
 //! Started is written |
 //! | taken by a worker | started, still unwritten | |
-//! | not taken for 5 s | Scheduled and TimedOut are written, an ordinary task follows | |
+//! | not taken for 5 s, or for the sticky time-out | Scheduled and TimedOut are written, an ordinary task follows | |
 //! | completed, only rejections | | nothing is written (see `discards_speculative_task`) |
 //! | completed otherwise | | Scheduled, Started and Completed are written |
 //! | failed or timed out | | Scheduled, Started and Failed or TimedOut are written |
@@ -15,6 +15,7 @@
 use super::super::Execution;
 use super::table;
 use crate::reply::Fault;
+use crate::rules::Rule;
 use crate::tables::{DueKind, WorkflowTask, WorkflowTaskKind, WorkflowTaskPhase};
 use crate::time::Span;
 use prost::Name;
@@ -34,13 +35,17 @@ impl Execution<'_, '_> {
 
     /// Returns the schedule-to-start time-out of a task that goes into the run's queue.
     pub(super) fn schedule_to_start(&self, kind: WorkflowTaskKind) -> Span {
+        let sticky = self.run.sticky.as_ref();
+        let sticky = sticky.map_or(Span::ZERO, |sticky| sticky.schedule_to_start);
         match kind {
-            WorkflowTaskKind::Speculative => SCHEDULE_TO_START,
-            WorkflowTaskKind::Normal | WorkflowTaskKind::Transient => self
-                .run
-                .sticky
-                .as_ref()
-                .map_or(Span::ZERO, |sticky| sticky.schedule_to_start),
+            WorkflowTaskKind::Speculative
+                if sticky.is_zero() || !self.set.follows(Rule::StickyTaskRules) =>
+            {
+                SCHEDULE_TO_START
+            }
+            WorkflowTaskKind::Speculative
+            | WorkflowTaskKind::Normal
+            | WorkflowTaskKind::Transient => sticky,
         }
     }
 
@@ -138,6 +143,7 @@ impl Execution<'_, '_> {
         self.end_task();
         self.run.workflow_task_attempt = 1;
         self.run.close_attempted = false;
+        self.run.added.failed_tasks = 0;
         self.leaves_no_trace = true;
     }
 }

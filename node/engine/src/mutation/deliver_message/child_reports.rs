@@ -1,9 +1,11 @@
 //! Reports of a child to its parent: that it started, could not start, or closed.
 
-use super::{load_open_parent, wake};
+use super::parent::load_open_parent;
+use super::wake;
 use crate::execution::send;
 use crate::id::RunRef;
 use crate::reply::Fault;
+use crate::rules::Rule;
 use crate::tables::{MessageBody, WriteSet};
 use steadfast_proto::temporal::enums::v1::ParentClosePolicy;
 use steadfast_proto::temporal::history::v1::HistoryEvent;
@@ -47,6 +49,10 @@ pub(super) fn record_start_failure(
     let Some(mut execution) = load_open_parent(set, parent, initiated_event_id)? else {
         return Ok(());
     };
+    if execution.run.run != *parent && execution.set.follows(Rule::ChildrenFollowResets) {
+        // The run of a reset tries the start itself, and may have succeeded.
+        return Ok(());
+    }
     let pending = execution.child(initiated_event_id)?;
     let Some(pending) = pending.filter(|pending| pending.run_id.is_empty()) else {
         return Ok(());

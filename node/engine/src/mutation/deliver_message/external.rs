@@ -1,14 +1,14 @@
 //! Signals and cancel requests from one execution to another, and their results.
 
+use super::parent::is_child;
 use super::{load_open_run, parent_closed, wake};
 use crate::execution::{Execution, HISTORY_SERVICE, send};
 use crate::id::RunRef;
 use crate::mutation::signal_workflow_execution::{Signal, add_signal, check_signal};
 use crate::read;
 use crate::reply::{Fault, Refusal, Stop};
-use crate::tables::{
-    ExternalTarget, MessageBody, RequestCancelExternal, Run, SignalExternal, WriteSet,
-};
+use crate::rules::Rule;
+use crate::tables::{ExternalTarget, MessageBody, RequestCancelExternal, SignalExternal, WriteSet};
 use steadfast_proto::temporal::common::v1::WorkflowExecution;
 use steadfast_proto::temporal::enums::v1::{
     CancelExternalWorkflowExecutionFailedCause as CancelCause, NamespaceState,
@@ -45,18 +45,13 @@ fn find_target(
     let Ok(run) = read::resolve(set, target.namespace, workflow_id, run_id)? else {
         return Ok(Err(Unreachable::Execution));
     };
-    let allowed = !target.child_workflow_only || is_child(set, &run, source)?;
+    // A closed run refuses each signal and accepts each request to cancel, whoever its parent is.
+    let is_over = run.close.is_some() && set.follows(Rule::CancelOfClosedRun);
+    let allowed = !target.child_workflow_only || is_over || is_child(set, &run, source)?;
     if !allowed || !run.quarantined.is_empty() {
         return Ok(Err(Unreachable::Execution));
     }
     Ok(Ok(run.run.clone()))
-}
-
-fn is_child(set: &WriteSet<'_>, run: &Run, source: &RunRef) -> Result<bool, Fault> {
-    match &run.parent {
-        Some(parent) => super::is_fork_of(set, source, &parent.run),
-        None => Ok(false),
-    }
 }
 
 fn source_execution(source: &RunRef, target: &ExternalTarget) -> WorkflowExecution {

@@ -1,10 +1,12 @@
 //! Notifies the children of a closed parent, in slices. Each child follows its parent close policy.
 
+use super::parent::{find_open_parent, is_child};
 use crate::event::{Attributes, NewEvent};
 use crate::execution::{Execution, HISTORY_SERVICE, child, send};
 use crate::id::{NamespaceNumber, RunRef};
 use crate::read;
 use crate::reply::Fault;
+use crate::rules::Rule;
 use crate::tables::{MessageBody, Record, WriteSet, keys, wrong_record};
 use steadfast_proto::temporal::common::v1::WorkflowExecution;
 use steadfast_proto::temporal::enums::v1::ParentClosePolicy;
@@ -64,19 +66,25 @@ pub(super) fn close_children(
 pub(super) fn apply(
     set: &mut WriteSet<'_>,
     parent: &RunRef,
+    initiated_event_id: i64,
     (namespace, workflow_id, first_run_id): (NamespaceNumber, &str, &str),
     policy: i32,
 ) -> Result<(), Fault> {
     let current = read::target::current_run(&*set, namespace, workflow_id)?;
     let of_chain = current.filter(|run| run.first_execution_run_id == first_run_id);
-    let Some((child, Some(reference))) = of_chain.map(|run| (run.run.clone(), run.parent.clone()))
-    else {
+    let Some((Some(reference), child)) = of_chain.map(|run| (run.parent.clone(), run)) else {
         return Ok(());
     };
-    if !super::is_fork_of(set, parent, &reference.run)? {
+    let is_spared = if set.follows(Rule::ChildrenFollowResets) {
+        // After a reset, another run may wait for the child.
+        find_open_parent(set, &reference.run, initiated_event_id)?.is_some()
+    } else {
+        !is_child(set, &child, parent)?
+    };
+    if is_spared {
         return Ok(());
     }
-    let Some(mut execution) = super::load_open_run(set, &child)? else {
+    let Some(mut execution) = super::load_open_run(set, &child.run)? else {
         return Ok(());
     };
     match ParentClosePolicy::try_from(policy) {

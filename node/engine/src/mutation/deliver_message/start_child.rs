@@ -1,10 +1,13 @@
 //! Starts a child, or reports to its parent why the child could not start.
 
+use super::parent::is_child;
 use crate::execution::send;
 use crate::id::RunRef;
 use crate::mutation::id_policy::{self, Decision, Policies};
 use crate::mutation::new_run::{NewRun, open_new_run};
+use crate::read;
 use crate::reply::{Fault, Stop};
+use crate::rules::Rule;
 use crate::tables::{MessageBody, ParentRef, Run, StartChild, WriteSet};
 use steadfast_proto::temporal::enums::v1::{
     NamespaceState, ParentClosePolicy, StartChildWorkflowExecutionFailedCause as Cause,
@@ -46,8 +49,8 @@ pub(super) fn apply(
 }
 
 /// Decides about a running child that another run started before a reset. If the new run shares the
-/// child's initiated event, it takes the child over. Otherwise the child is terminated, and a new
-/// one starts.
+/// child's initiated event, it takes the child over. Otherwise the id policy decides; older rules
+/// terminate the child.
 fn decide_after_reset(
     set: &WriteSet<'_>,
     source: &RunRef,
@@ -60,22 +63,18 @@ fn decide_after_reset(
     let Some(parent) = &run.parent else {
         return Ok(None);
     };
-    if parent.run == *source || !super::is_fork_of(set, source, &parent.run)? {
+    if parent.run == *source || !is_child(set, run, source)? {
         return Ok(None);
     }
     let found = run.run.clone();
     let is_shared = set
         .run(source)?
         .is_some_and(|fork| fork.shares_event(initiated_event_id));
-    Ok(Some(
-        if is_shared && parent.initiated_event_id == initiated_event_id {
-            Decision::UseExisting(found)
-        } else {
-            Decision::New {
-                terminate: Some(found),
-            }
-        },
-    ))
+    if is_shared && parent.initiated_event_id == initiated_event_id {
+        return Ok(Some(Decision::UseExisting(found)));
+    }
+    let terminate = Some(found);
+    Ok((!set.follows(Rule::ChildrenFollowResets)).then_some(Decision::New { terminate }))
 }
 
 type Opened = Result<(RunRef, String), Cause>;
@@ -114,8 +113,14 @@ fn open_child(
         }
         Decision::New { terminate } => terminate,
     };
+    let mut author = source.clone();
+    if set.follows(Rule::ChildrenFollowResets)
+        && let Some(run) = read::run(set, source)?
+    {
+        author.number = run.author_of(initiated_event_id);
+    }
     let parent = ParentRef {
-        run: source.clone(),
+        run: author,
         run_id: start.parent_run_id.clone(),
         initiated_event_id,
         root: start.root.clone(),

@@ -1,0 +1,170 @@
+//! Finds out what became of a child that is pending in the new run of a reset. The child may have
+//! reported to another run, or while no run was open, so it repeats its reports.
+//!
+//! | the child | the parent gets |
+//! |---|---|
+//! | runs | its start, if the parent lacks it |
+//! | has ended | its start, if the parent lacks it, and its end |
+//! | does not exist, and the parent has no start | the result of a new start |
+//! | was deleted | a failure that says so |
+
+use super::parent::{find_open_parent, is_child};
+use super::start_child;
+use crate::event::{Attributes, NewEvent};
+use crate::execution::{child, send};
+use crate::id::{ExecutionKind, RunRef, run_number};
+use crate::proto::Proto;
+use crate::read::{self, StoredRun, history};
+use crate::reply::{Fault, Stop};
+use crate::tables::{Child, MessageBody, Run, StartChild, WriteSet};
+use steadfast_proto::temporal::common::v1::{WorkflowExecution, WorkflowType};
+use steadfast_proto::temporal::enums::v1::RetryState;
+use steadfast_proto::temporal::failure::v1::failure::FailureInfo;
+use steadfast_proto::temporal::failure::v1::{Failure, ServerFailureInfo};
+use steadfast_proto::temporal::history::v1::ChildWorkflowExecutionFailedEventAttributes;
+
+/// Limits the runs that one mutation reads. Other workflows may have used the child's id since.
+const SLICE_RUNS: usize = 100;
+const DELETED: &str = "the child workflow was deleted, so its result is unknown";
+
+enum Search {
+    /// The newest run of the child's chain.
+    Found(StoredRun),
+    Missing,
+    /// The search continues with the runs below this number.
+    Paused(u64),
+}
+
+pub(super) fn apply(
+    set: &mut WriteSet<'_>,
+    source: &RunRef,
+    initiated_event_id: i64,
+    below: u64,
+    start: Option<Box<StartChild>>,
+) -> Result<(), Stop> {
+    let pending = child::load(set, source, initiated_event_id)?;
+    let (Some(parent), Some(pending)) = (read::run(set, source)?, pending) else {
+        return Ok(());
+    };
+    if find_open_parent(set, source, initiated_event_id)?.is_some_and(|run| run.run != *source) {
+        // The run of a later reset has sent its own message.
+        return Ok(());
+    }
+    let start = start.filter(|_| pending.run_id.is_empty());
+    match (search(set, &parent, &pending, below)?, start) {
+        (Search::Paused(below), start) => {
+            let body = MessageBody::FindChild { below, start };
+            send(set, source.clone(), initiated_event_id, body);
+        }
+        (Search::Found(run), _) => repeat_reports(set, source, &pending, &run)?,
+        (Search::Missing, Some(start)) => {
+            start_child::apply(set, source, initiated_event_id, &start)?;
+        }
+        (Search::Missing, None) => {
+            report_end(
+                set,
+                source,
+                &pending,
+                deleted_event(&pending, &pending.run_id),
+            );
+        }
+    }
+    Ok(())
+}
+
+fn search(set: &WriteSet<'_>, parent: &Run, pending: &Child, below: u64) -> Result<Search, Fault> {
+    let event_id = pending.initiated_event_id;
+    // Run numbers only grow, and a child is younger than the run that initiated it.
+    let oldest = run_number(&pending.run_id).unwrap_or_else(|| parent.author_of(event_id));
+    let (kind, id) = (ExecutionKind::Workflow, &pending.workflow_id);
+    let runs = read::target::runs_below(set, kind, pending.namespace, id, Some(below));
+    for (count, reference) in (1..).zip(runs) {
+        let reference = reference?;
+        if reference.number < oldest {
+            break;
+        }
+        if let Some(run) = read::run(set, &reference)? {
+            let is_found = if pending.run_id.is_empty() {
+                let named = run.parent.as_ref();
+                named.is_some_and(|named| named.initiated_event_id == event_id)
+                    && is_child(set, &run, &parent.run)?
+            } else {
+                run.first_execution_run_id == pending.run_id
+            };
+            if is_found {
+                return Ok(Search::Found(run));
+            }
+        }
+        if count >= set.slice(SLICE_RUNS) {
+            return Ok(Search::Paused(reference.number));
+        }
+    }
+    Ok(Search::Missing)
+}
+
+fn repeat_reports(
+    set: &mut WriteSet<'_>,
+    parent: &RunRef,
+    pending: &Child,
+    run: &Run,
+) -> Result<(), Fault> {
+    let initiated_event_id = pending.initiated_event_id;
+    if pending.run_id.is_empty() {
+        let body = MessageBody::ChildStarted {
+            parent: parent.clone(),
+            run_id: run.first_execution_run_id.clone(),
+            policy: pending.parent_close_policy,
+        };
+        send(set, run.run.clone(), initiated_event_id, body);
+    }
+    let Some(close) = &run.close else {
+        return Ok(());
+    };
+    // If the newest run of the chain names a later one, the later one was deleted.
+    let mut event = None;
+    if close.new_execution_run_id.is_empty() && run.reset_run_id.is_empty() {
+        let closing = history::decode_events(history::event(set, run, close.event_id)?)?.pop();
+        if let Some(closing) = closing.and_then(|closing| closing.attributes) {
+            event = child::event_for_parent(set, run, initiated_event_id, &closing)?;
+        }
+    }
+    let event = event.unwrap_or_else(|| deleted_event(pending, &run.first_execution_run_id));
+    report_end(set, parent, pending, event);
+    Ok(())
+}
+
+/// Sends the end in the child's name, so that it comes after the reports that are under way.
+fn report_end(set: &mut WriteSet<'_>, parent: &RunRef, pending: &Child, event: Attributes) {
+    let child = RunRef::workflow(pending.namespace, pending.workflow_id.clone(), 0);
+    let body = MessageBody::ChildClosed {
+        parent: parent.clone(),
+        event: Box::new(Proto(NewEvent::from(event).into_event(0, set.now))),
+    };
+    send(set, child, pending.initiated_event_id, body);
+}
+
+fn deleted_event(pending: &Child, run_id: &str) -> Attributes {
+    let info = ServerFailureInfo {
+        non_retryable: true,
+    };
+    let failed = ChildWorkflowExecutionFailedEventAttributes {
+        failure: Some(Failure {
+            message: DELETED.to_owned(),
+            failure_info: Some(FailureInfo::ServerFailureInfo(info)),
+            ..Failure::default()
+        }),
+        namespace: pending.namespace_name.clone(),
+        namespace_id: pending.namespace_id.clone(),
+        workflow_execution: Some(WorkflowExecution {
+            workflow_id: pending.workflow_id.clone(),
+            run_id: run_id.to_owned(),
+        }),
+        workflow_type: Some(WorkflowType {
+            name: pending.workflow_type.clone(),
+        }),
+        initiated_event_id: pending.initiated_event_id,
+        started_event_id: 0,
+        retry_state: RetryState::NonRetryableFailure.into(),
+    };
+    Attributes::ChildWorkflowExecutionFailedEventAttributes(failed)
+}

@@ -225,9 +225,9 @@ fn an_abandoned_sticky_task_moves_without_an_event() {
         .unwrap();
     let task = world.task("q");
     assert!(!task.sticky);
-    // The first failure does not count, so the next task is a first attempt on the normal queue.
+    // The run has left its sticky queue, so the failure counts.
     world.fail(&task.token).unwrap();
-    assert_eq!(world.task("q").token.attempt, 1);
+    assert_eq!(world.task("q").token.attempt, 2);
     expect![[r#"
         main Running
           1 WorkflowExecutionStarted first=<run1> attempt=1 backoff=0.000s
@@ -238,8 +238,6 @@ fn an_abandoned_sticky_task_moves_without_an_event() {
           6 WorkflowTaskScheduled queue=sticky normal=q attempt=1
           7 WorkflowTaskStarted scheduled=6
           8 WorkflowTaskFailed cause=WorkflowWorkerUnhandledFailure by=worker
-          9 WorkflowTaskScheduled queue=q attempt=1
-          10 WorkflowTaskStarted scheduled=9
     "#]]
     .assert_eq(&world.histories());
 }

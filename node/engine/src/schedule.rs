@@ -241,6 +241,11 @@ impl<'set, 'tables> OpenSchedule<'set, 'tables> {
         self.progress.state = definition.state;
         self.progress.conflict_token += 1;
         self.is_redefined = true;
+        if !keeps_times && self.progress.taken_until < self.set.now {
+            // A shorter jitter can move the waiting time into the past. It was not missed.
+            let times = self.times()?;
+            self.take_due_times_within(&times, Span(i64::MAX));
+        }
         Ok(())
     }
 

@@ -100,12 +100,29 @@ pub(crate) fn describe(namespace: &Namespace, fields: &mut BTreeMap<String, Payl
 
 /// Makes a list of a plain string in a KeywordList. Older rules stored such values, and they must
 /// not stop the runs that inherit them.
-pub(crate) fn wrap_plain_string(namespace: &Namespace, name: &str, payload: &mut Payload) {
+fn wrap_plain_string(namespace: &Namespace, name: &str, payload: &mut Payload) {
     if payload.data.trim_ascii_start().starts_with(b"\"")
         && type_of(namespace, name) == Ok(IndexedValueType::KeywordList)
     {
         payload.data = [b"[", &payload.data[..], b"]"].concat().into();
     }
+}
+
+/// As [`normalise_for_new_run`], for a child or the next run of a run that has the attributes `own`.
+pub(crate) fn normalise_passed_on(
+    meta: &Meta,
+    namespace: &Namespace,
+    own: &BTreeMap<String, Proto<Payload>>,
+    fields: &BTreeMap<String, Payload>,
+) -> Result<BTreeMap<String, Payload>, SearchAttributeError> {
+    let mut fields = fields.clone();
+    for (name, payload) in &mut fields {
+        let is_own = own.get(name).is_some_and(|own| own.data == payload.data);
+        if is_own && meta.follows(Rule::ListsRefuseStrings) {
+            wrap_plain_string(namespace, name, payload);
+        }
+    }
+    normalise_for_new_run(meta, namespace, &fields)
 }
 
 /// Applies [`wrap_plain_string`] to the attributes of a start that was accepted earlier.
@@ -367,6 +384,18 @@ mod tests {
         assert!(normalise(&meta(2), &namespace(), &one("Tags", "\"a\"")).is_ok());
         let refused = "invalid value for search attribute Tags of type KeywordList: a";
         assert_eq!(text("Tags", "\"a\""), refused);
+    }
+
+    #[test]
+    fn a_run_passes_on_only_the_plain_string_that_it_has() {
+        let own = [(
+            "Tags".to_owned(),
+            Proto(one("Tags", "\"a\"")["Tags"].clone()),
+        )]
+        .into();
+        let pass = |json| normalise_passed_on(&meta(3), &namespace(), &own, &one("Tags", json));
+        assert_eq!(pass("\"a\"").unwrap()["Tags"].data, "[\"a\"]");
+        assert!(pass("\"b\"").is_err());
     }
 
     #[test]

@@ -224,15 +224,13 @@ fn typed_search_attributes(
         return Ok(None);
     };
     let cause = Cause::BadSearchAttributes;
-    let (meta, mut fields) = (&execution.set.meta, given.indexed_fields.clone());
-    for (name, payload) in &mut fields {
-        let own = execution.run.search_attributes.get(name);
-        if meta.follows(Rule::ListsRefuseStrings) && own.is_some_and(|own| own.data == payload.data)
-        {
-            search_attribute::wrap_plain_string(completion.namespace, name, payload);
-        }
-    }
-    match search_attribute::normalise_for_new_run(meta, completion.namespace, &fields) {
+    let (meta, own) = (&execution.set.meta, &execution.run.search_attributes);
+    match search_attribute::normalise_passed_on(
+        meta,
+        completion.namespace,
+        own,
+        &given.indexed_fields,
+    ) {
         Ok(indexed_fields) => Ok(Some(SearchAttributes { indexed_fields })),
         Err(SearchAttributeError::TooLarge(text)) => Err(CommandError::too_large(cause, text)),
         Err(SearchAttributeError::Invalid(text)) if text.starts_with("invalid value") => {

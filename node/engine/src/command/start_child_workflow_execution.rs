@@ -260,11 +260,8 @@ fn typed_search_attributes(
         return Ok(None);
     };
     let cause = Cause::BadSearchAttributes;
-    match search_attribute::normalise_for_new_run(
-        &execution.set.meta,
-        namespace,
-        &given.indexed_fields,
-    ) {
+    let (meta, own) = (&execution.set.meta, &execution.run.search_attributes);
+    match search_attribute::normalise_passed_on(meta, namespace, own, &given.indexed_fields) {
         Ok(indexed_fields) => Ok(Some(SearchAttributes { indexed_fields })),
         Err(SearchAttributeError::TooLarge(text)) => Err(CommandError::too_large(cause, text)),
         Err(SearchAttributeError::Invalid(text)) if text.starts_with("invalid value") => {

@@ -28,6 +28,16 @@ const BACKFILL_RETRY: Span = Span::seconds(5);
 impl OpenSchedule<'_, '_> {
     /// Puts the times that are due into the buffer. If more may be due, returns when to continue.
     pub(super) fn take_due_times(&mut self, times: &Times) -> Option<Timestamp> {
+        let window = Span::from_proto(self.schedule.policies.catchup_window.as_ref());
+        self.take_due_times_within(times, window)
+    }
+
+    /// Does the same, and counts the times that are later than `window` as missed.
+    pub(super) fn take_due_times_within(
+        &mut self,
+        times: &Times,
+        window: Span,
+    ) -> Option<Timestamp> {
         let now = self.set.now;
         if !self.acts_by_itself() {
             self.skip_past_times(times);
@@ -37,7 +47,6 @@ impl OpenSchedule<'_, '_> {
             // These actions start first. Otherwise further ones would fill the buffer.
             return Some(now);
         }
-        let window = Span::from_proto(self.schedule.policies.catchup_window.as_ref());
         for taken in 0..TIMES_MAX {
             let time = match self.search_next(times, now) {
                 Search::Found(time) if time.actual <= now => time,

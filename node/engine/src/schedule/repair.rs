@@ -6,6 +6,7 @@ use crate::read::schedule::open_schedule;
 use crate::read::target::current_run;
 use crate::reply::Fault;
 use crate::tables::{DueKind, WriteSet, keys};
+use steadfast_proto::temporal::enums::v1::ScheduleOverlapPolicy as Policy;
 
 /// Continues a schedule whose items fired while it was quarantined, or whose search an older rule
 /// gave up. Searches for no time and starts no workflow itself.
@@ -36,8 +37,16 @@ pub(crate) fn repair(set: &mut WriteSet<'_>, run: &RunRef) -> Result<(), Fault> 
             .is_none(),
         None => false,
     };
-    if is_lost || !schedule.spec.exclude_structured_calendar.is_empty() {
-        OpenSchedule::new(set, &stored).write(Some(now));
+    let mut open = OpenSchedule::new(set, &stored);
+    // Older rules took these from untracked workflows too. Now no workflow would replace them.
+    let has_old_end = open.own_policy() == Policy::AllowAll
+        && (progress.last_completion_result.is_some() || progress.continued_failure.is_some());
+    if has_old_end {
+        open.progress.last_completion_result = None;
+        open.progress.continued_failure = None;
+    }
+    if is_lost || has_old_end || !schedule.spec.exclude_structured_calendar.is_empty() {
+        open.write(Some(now));
     }
     Ok(())
 }

@@ -3,6 +3,7 @@
 use super::*;
 use crate::proto::json_payload;
 use steadfast_proto::temporal::common::v1::{Payload, SearchAttributes};
+use steadfast_proto::temporal::failure::v1::Failure;
 
 const HOUR: i64 = 3_600;
 
@@ -80,6 +81,37 @@ fn another_jitter_neither_loses_nor_repeats_a_time() {
     cluster.update(jittered("@hourly", HOUR)).unwrap();
     cluster.run_until(3 * HOUR);
     assert_eq!(cluster.stored().progress().overlap_skipped, 1);
+}
+
+#[test]
+fn a_time_that_loses_its_jitter_has_not_missed_the_catch_up_window() {
+    let (mut cluster, promised) = Cluster::inside_jitter();
+    assert!(promised > HOUR + 12, "the test needs a longer jitter");
+    cluster.run_until(HOUR + 12);
+    let mut schedule = jittered("@hourly", 0);
+    schedule.policies.as_mut().unwrap().catchup_window = Some(Span::seconds(10).to_proto());
+    cluster.update(schedule).unwrap();
+    assert_eq!(cluster.actions(), 1);
+}
+
+#[test]
+fn the_raise_removes_a_failure_that_no_overlapping_workflow_would_replace() {
+    for (policy, stays) in [(Policy::AllowAll, false), (Policy::Skip, true)] {
+        let mut cluster = Cluster::new(2, MUTATION_STEPS, definition("@hourly", &[], policy));
+        let stored = cluster.stored();
+        let failed = cluster.change(|set| {
+            let mut open = OpenSchedule::new(set, &stored);
+            open.progress.continued_failure = Some(crate::proto::Proto(Failure::default()));
+            open.advance()
+        });
+        failed.unwrap();
+        cluster.apply(Mutation::RaiseEngineVersion(3)).unwrap();
+        cluster.run_until(60);
+        assert_eq!(
+            cluster.stored().progress().continued_failure.is_some(),
+            stays
+        );
+    }
 }
 
 #[test]

@@ -103,6 +103,8 @@ class Generator:
             self.banned.add("soon")
             if args["soon"] in ("run", "all"):
                 args.pop("eager", None)  # The time-out of the first task would end at the same moment.
+                # Temporal drops a task that has waited for longer than the run's time-out, so such runs begin at once.
+                args = {key: value for key, value in args.items() if key != "wait" and value != "slow"}
         return Step(op, name, args)
 
 
@@ -153,6 +155,8 @@ class Schedules(Generator):
         if step.op in ("sched_trigger", "sched_backfill"):
             self.hour += 4  # Temporal confuses two actions that have the same workflow id.
             step.args["hour"] = str(self.hour)
+        if step["token"] == "first":
+            step.args.pop("request", None)  # No client gives the id of a dropped update to another one.
         if step.op == "sched_end" and self.random.random() < 0.85:
             end = self.pick([(3, "finish", "-"), (3, "fail", "-"), (1, "continue", "-"), (1, "cancelled", "-")])
             return replace(step, commands=(end,))

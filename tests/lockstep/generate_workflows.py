@@ -1,10 +1,12 @@
 """Chooses the steps of up to three workflows, their clients, their workers and an operator."""
 
+from collections.abc import Iterator
+
 from commands import offered_updates
 from generate import ACTIVITY, ACTIVITY_ANSWERS, Choice, Generator, Options
 from side import Side
 from steps import Step
-from views import STARTED
+from views import STARTED, Run, attributes
 
 REUSE = "ALLOW_DUPLICATE ALLOW_DUPLICATE_FAILED_ONLY REJECT_DUPLICATE TERMINATE_IF_RUNNING"
 RUN = dict(retry="fast fast slow", memo="1 2", attr="1 2", limit="run all", priority="1 4", soon="run all task task")
@@ -39,6 +41,21 @@ OPTIONS: Options = {
 }
 ACTIVITIES, TIMERS = ("x1", "x2", "x3"), ("t1", "t2")
 THEMES = ("sticky queues", "queries", "time-outs", "operator")
+
+
+def without_reused_timers(run: Run, commands: list[Step]) -> Iterator[Step]:
+    """Temporal can lose a timer that takes the id of one which has ended during the same task."""
+    items = run.open_items()
+    ended = {
+        timer
+        for timer in TIMERS
+        if timer in items and attributes(run.events[items[timer] - 1]).start_to_fire_timeout.nanos
+    }
+    for command in commands:
+        if command.op == "cancel_timer":
+            ended.add(command.name)
+        if command.op == "cancel_timer" or command.name not in ended:
+            yield command
 
 
 class Workflows(Generator):
@@ -100,7 +117,12 @@ class Workflows(Generator):
             args["sticky"] = self.random.choice(["live", "live", "gone", "live" if "soon" in self.banned else "soon"])
             if args["sticky"] == "soon":
                 self.banned.add("soon")
-        return Step(step.op, name, args, (*self.commands(name), *self.last_command(name)))
+        return Step(
+            step.op,
+            name,
+            args,
+            tuple(without_reused_timers(side.run(name), self.commands(name) + self.last_command(name))),
+        )
 
     def client_calls(self, name: str) -> list[Choice]:
         run, update = self.side.run(name), f"u{self.random.randint(1, 5)}"
@@ -146,16 +168,25 @@ class Workflows(Generator):
             # On Temporal, even a call without an effect stores a speculative task.
             if "operator" in self.themes and len(run.events) == run.info.history_length:
                 weight = 2 if run.is_open and activity in pending else 0 if careful else 0.03
-                # Temporal 1.31 loses a time-out that ends during a pause.
-                choices += [
-                    (weight, op, activity) for op in OPERATOR if op != "act_pause" or self.side.deadline() is None
-                ]
+                choices += [(weight, op, activity) for op in self.operations(run)]
         return choices
+
+    def operations(self, run: Run) -> list[str]:
+        ops = list(OPERATOR)
+        if self.side.deadline() is not None:
+            ops.remove("act_pause")  # Temporal 1.31 loses a time-out that ends during a pause.
+        if any(
+            one.attempt > 1 and not one.last_attempt_complete_time.seconds for one in run.described.pending_activities
+        ):
+            ops.remove("act_options")  # Temporal would move the retry to the year 1970.
+        return ops
 
     def commands(self, name: str) -> list[Step]:
         random, items = self.random, self.side.run(name).open_items()
         # The run's time-out limits those of all its activities, which would then race.
         ends_soon = 0 < self.side.run(name).described.execution_config.workflow_run_timeout.seconds < 60
+        if ends_soon:
+            self.banned |= {"wait", "delay", "retry"}
         chosen = [
             Step(op, update)
             for update in offered_updates(self.side.tasks[name])

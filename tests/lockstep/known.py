@@ -2,19 +2,23 @@
 
 from pathlib import Path
 
+import known_activities
 import known_false_alarms
-import known_listed
 import known_newer
+import known_resets
+import known_schedules
+import known_workflows
 from compare import Difference
 from scene import Known, Scene
 
-KNOWN = [*known_listed.ALL, *known_newer.ALL, *known_false_alarms.ALL]
+LISTED = [*known_activities.ALL, *known_resets.ALL, *known_schedules.ALL, *known_workflows.ALL]
+KNOWN = [*LISTED, *known_newer.ALL, *known_false_alarms.ALL]
 
 
 def unlisted() -> list[str]:
     """Returns the differences that claim a row in docs/differences.md and have none."""
     page = (Path(__file__).resolve().parents[2] / "docs/differences.md").read_text()
-    return [known.name for known in known_listed.ALL if f"\n| {known.name}" not in page]
+    return [known.name for known in LISTED if f"\n| {known.name}" not in page]
 
 
 def explain(scene: Scene, differences: list[Difference]) -> tuple[list[Difference], set[Known]]:

@@ -1,6 +1,7 @@
 """Differences that come from Temporal's random numbers, its caches or its timing."""
 
 from functools import partial
+from itertools import takewhile
 
 from compare import Difference
 from scene import Known, Scene, Sort
@@ -62,6 +63,45 @@ def repeats_start_of_closed_run(scene: Scene, difference: Difference) -> bool:
     return bool(waiting.step["request"]) and not scene.left.run(difference.name).is_open
 
 
+def took_event_back(scene: Scene, difference: Difference) -> bool:
+    """Temporal has shown Steadfast's event before this step, and the step did not end the task."""
+    old, at = scene.before[-1].get(difference.name, NO_RUN), difference.event_id
+    ends_task = scene.step.name == difference.name and scene.step.op in ("complete", "fail_task", "terminate", "reset")
+    return old.task.attempt == 1 and old.info.history_length < at <= len(old.events) and not ends_task
+
+
+def gave_update_up(scene: Scene, difference: Difference) -> bool:
+    answers = [str(call.answer()) for step, call in scene.left.waiting.values() if step.name == difference.name]
+    return any(
+        "STAGE_ADMITTED" in answer or ("UNAVAILABLE" in answer and "was aborted" in answer) for answer in answers
+    )
+
+
+def left_sticky_queue_in_memory(scene: Scene, difference: Difference) -> bool:
+    old = scene.before[-1].get(difference.name, NO_RUN)
+    return len(old.events) > old.info.history_length and old.task_queue().endswith("gone") and scene.refused[-1]
+
+
+def follows_refused_completion(scene: Scene, difference: Difference) -> bool:
+    earlier = [
+        refused and step.op == "complete"
+        for step, refused in zip(scene.steps[:-1], scene.refused, strict=False)
+        if step.name == difference.name and step.op in ("poll", "complete")
+    ]
+    return scene.step.op == "complete" and earlier[-1:] == [True]
+
+
+def forgot_unstick(scene: Scene, difference: Difference) -> bool:
+    """Temporal has refused a call since ResetStickyTaskQueue, and no task has completed."""
+    marks = [
+        "refused" if refused else step.op
+        for step, refused in zip(scene.steps, scene.refused, strict=True)
+        if step.name == difference.name
+    ]
+    since = list(takewhile(lambda mark: mark != "unstick", reversed(marks)))
+    return "unstick" in marks and "refused" in since and "complete" not in since
+
+
 ALL = [
     false_alarm(
         "the time-out of a workflow task has jitter from the fourth attempt on",
@@ -80,8 +120,8 @@ ALL = [
         ends=True,
     ),
     false_alarm(
-        "Temporal forgets a waiting update, and refuses it when it tries again",
-        r"update\w*: (RESOURCE_EXHAUSTED|FAILED_PRECONDITION) / no answer = .*",
+        "Temporal forgets a waiting update or query, and refuses it when it tries again",
+        r"(update\w*|query): (RESOURCE_EXHAUSTED|FAILED_PRECONDITION) / no answer = .*",
         is_earlier_call,
         ends=True,
     ),
@@ -100,6 +140,36 @@ ALL = [
         "both refuse an update with the start of a closed run, but Temporal asks for retries in vain",
         r"update_start: (UNAVAILABLE|ABORTED) / NOT_FOUND = .*",
         repeats_start_of_closed_run,
+        ends=True,
+    ),
+    false_alarm(
+        "Temporal forgets the task of an update",
+        r"history: \w+ / WORKFLOW_TASK_(SCHEDULED|STARTED) = .*",
+        took_event_back,
+        ends=True,
+    ),
+    false_alarm(
+        "Temporal forgets a waiting update, and leaves it to the SDK to send it again",
+        r"update\w*: (UNAVAILABLE|OK) / no answer = .*|\S*\.messages\.id = .*",
+        gave_update_up,
+        ends=True,
+    ),
+    false_alarm(
+        "Temporal forgets that the task of an update has left the sticky queue",
+        r"WORKFLOW_TASK_SCHEDULED\.attempt = 1 / 2",
+        left_sticky_queue_in_memory,
+        ends=True,
+    ),
+    false_alarm(
+        "Temporal forgets the queries of a task when it refuses an answer",
+        r"query: no answer / (OK|INVALID_ARGUMENT) = .*",
+        follows_refused_completion,
+        ends=True,
+    ),
+    false_alarm(
+        "Temporal resets a sticky queue only in memory",
+        r"WORKFLOW_TASK_SCHEDULED\.(attempt = 1 / 2|task_queue\.name = \w-sticky-\w+ / \w)",
+        forgot_unstick,
         ends=True,
     ),
 ]

@@ -107,7 +107,7 @@ def reset(side: Side, step: Step, label: str) -> Answer:
     ]
     if not points:
         return None
-    return side.call(
+    answer = side.call(
         "ResetWorkflowExecution",
         workflow_execution=side.target(step),
         reason=label,
@@ -117,6 +117,9 @@ def reset(side: Side, step: Step, label: str) -> Answer:
             enum("RESET_REAPPLY_EXCLUDE_TYPE", kind) for kind in step["skip"].split(",") if kind
         ],
     )
+    if not isinstance(answer, Refusal):
+        side.read_run(step.name, answer.run_id)  # A waiting update-with-start may replace the new run at once.
+    return answer
 
 
 STEPS = dict(

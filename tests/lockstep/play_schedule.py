@@ -1,5 +1,6 @@
 """The calls about a schedule, and the worker of the workflows that it starts."""
 
+import time
 from dataclasses import replace
 from datetime import datetime, timezone
 
@@ -104,7 +105,10 @@ def end_run(side: Side, step: Step, label: str) -> Answer:
     for run in map(side.run, running):
         if run.has_task:
             side.hold(play_worker.take(side, run.task_queue().removeprefix(side.prefix), expect_sticky=False))
-    return play_worker.complete(side, chosen, label)
+    answer = play_worker.complete(side, chosen, label)
+    # Temporal's scheduler can handle the end of a chain of runs a second time, a moment later.
+    time.sleep((side.pace.slowness - 1) / 2)
+    return answer
 
 
 STEPS = {

@@ -4,7 +4,7 @@ import time
 
 from commands import command, message, offered_updates
 from options import LONG, failure, payloads
-from server import Answer, Fields
+from server import Answer, Fields, Refusal
 from side import Side
 from steps import Step
 from views import seconds
@@ -104,6 +104,8 @@ def complete(side: Side, step: Step, label: str) -> Answer:
         force_create_new_workflow_task=bool(step["force"]),
         return_new_workflow_task=bool(step["take"] or step["force"]),
     )
+    if isinstance(answer, Refusal) and answer.code == "INVALID_ARGUMENT" and task.attempt > 1:
+        side.hold(task)  # The servers ignore a bad answer to a later attempt, so the task still runs.
     side.sticky[step.name] = step["sticky"]
     for eager in getattr(answer, "activity_tasks", ()):
         side.activity_tokens[step.name, eager.activity_id] = eager.task_token

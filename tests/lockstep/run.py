@@ -45,12 +45,13 @@ class Verdict:
 
 
 class Tester:
-    def __init__(self, left: str, right: str, areas: list[str]) -> None:
+    def __init__(self, left: str, right: str, areas: list[str], has_seeds: bool) -> None:
         self.servers = Server(left, "lockstep-left"), Server(right, "lockstep-right")
         for server in self.servers:
             server.prepare()
-        self.generators = [GENERATORS[area] for area in areas if area in GENERATORS]
-        self.filters = Filters(*(server.channel for server in self.servers)) if "filters" in areas else None
+        self.areas = areas
+        has_filters = has_seeds and "filters" in (areas or AREAS)
+        self.filters = Filters(*(server.channel for server in self.servers)) if has_filters else None
 
     def judge(self, verdict: Verdict, source: Source) -> None:
         for slowness in SLOWNESS:
@@ -70,8 +71,9 @@ class Tester:
             self.judge(verdict, lambda _: parse_list(seed_or_steps))
             return verdict
         verdict = Verdict(f"seed {seed_or_steps}")
-        for generator in self.generators:
-            self.judge(verdict, partial(generator, seed_or_steps))
+        for area in self.areas or ["workflows", "activities" if seed_or_steps % 2 else "schedules"]:
+            if area in GENERATORS:
+                self.judge(verdict, partial(GENERATORS[area], seed_or_steps))
         verdict.wrong_filters = self.filters.check(seed_or_steps) if self.filters else []
         for line in verdict.wrong_filters:
             say(f"{verdict.name}: {line}")
@@ -135,7 +137,7 @@ def main() -> int:
         parser.error("nothing to play: give --seeds, --steps or --file")
     if missing := unlisted():
         sys.exit(f"docs/differences.md has no row for {missing}; add the row, or remove the rule")
-    tester = Tester(args.left, args.right, (args.area or AREAS) if args.seeds else [])
+    tester = Tester(args.left, args.right, args.area or [], bool(args.seeds))
     verdicts: list[Verdict] = []
     kinds: dict[str, list[tuple[str, Result]]] = {}
     with ThreadPoolExecutor(args.jobs) as pool:

@@ -112,7 +112,8 @@ class Side:
         for name in self.activities:
             self.read_activity(name)
         for name, runs in self.workflows.items():
-            if everything or name == step.name:
+            is_over = self.schedules and runs and not self.run(name).is_open  # A schedule uses each id once.
+            if (everything and not is_over) or name == step.name:
                 self.read_run(name, "")
                 for run_id in list(runs)[:-1]:
                     if runs[run_id].is_open or (step.op, step.name) == ("reset", name):

@@ -91,7 +91,7 @@ class Workflows(Generator):
             name = self.random.choices(self.names, [4 if side.run(one).is_open else 1 for one in self.names])[0]
             self.banned.add("query")
         # A refused call makes Temporal forget open updates and an attempt to close, so provoke none then.
-        careful = side.run(name).is_closing or bool(side.unanswered("update", "update_start"))
+        careful = side.is_closing(name) or bool(side.unanswered("update", "update_start"))
         if careful:
             self.banned |= {"first", "child", "to"}
         if "time-outs" not in self.themes:
@@ -113,7 +113,10 @@ class Workflows(Generator):
             args.pop("beat", None)  # The servers drop the heartbeat at different times.
         if step.op != "complete":
             return Step(step.op, name, args)
-        if "sticky queues" in self.themes and self.random.random() < 0.85:
+        # Temporal cannot deliver to a sticky queue after it has discarded the first task.
+        run = side.run(name)
+        can_stick = len(run.events) == run.info.history_length or run.all("WORKFLOW_TASK_COMPLETED")
+        if "sticky queues" in self.themes and can_stick and self.random.random() < 0.85:
             args["sticky"] = self.random.choice(["live", "live", "gone", "live" if "soon" in self.banned else "soon"])
             if args["sticky"] == "soon":
                 self.banned.add("soon")
@@ -135,7 +138,7 @@ class Workflows(Generator):
             (call / 3, "terminate", ""),
             (1.2 * (len(run.events) > 3), "reset", ""),
         ]
-        if not run.is_closing:
+        if not self.side.is_closing(name):
             choices += [(start / 2, "update_start", update), (1.5 * call, "update", update)]
         if "queries" in self.themes and self.side.deadline() is None:
             choices.append((3, "query", ""))
@@ -187,11 +190,12 @@ class Workflows(Generator):
         ends_soon = 0 < self.side.run(name).described.execution_config.workflow_run_timeout.seconds < 60
         if ends_soon:
             self.banned |= {"wait", "delay", "retry"}
-        chosen = [
-            Step(op, update)
-            for update in offered_updates(self.side.tasks[name])
-            for op in random.choice(["accept", "accept answer", "reject"] * 4 + [""]).split()
-        ]
+        task, chosen = self.side.tasks[name], []
+        for update in offered_updates(task):
+            # Temporal does not store the rejection of an update that a reset has applied again.
+            is_new = any(offer.protocol_instance_id == update for offer in task.messages)
+            replies = ["accept", "accept answer"] * 4 + (["reject"] * 4 + [""] if is_new else [])
+            chosen += [Step(op, update) for op in random.choice(replies).split()]
         for _ in range(random.choice([0, 0, 1, 1, 2, 3]) + ("operator" in self.themes)):
             named = {command.name for command in chosen}
             choices = [(0.5, op, random.choice(["1", "2", "null"])) for op in ("marker", "upsert", "memo")]
@@ -222,7 +226,7 @@ class Workflows(Generator):
             choices += [(0.3 if other == name else 4, "child", other), (1, "cancel_other", other)]
             choices += [(1, "short_timer", "t2"), (0.5, "short_activity", "x3")]
             # Temporal delivers a signal to a closing workflow after a random time.
-            choices.append((0 if self.side.run(other).is_closing else 1.5, "signal_other", other))
+            choices.append((0 if self.side.is_closing(other) else 1.5, "signal_other", other))
         command = self.pick(choices)
         if command["reuse"] == "TERMINATE_IF_RUNNING" and (
             other == name or self.side.run(name).described.pending_children

@@ -79,7 +79,12 @@ def gave_update_up(scene: Scene, difference: Difference) -> bool:
 
 def left_sticky_queue_in_memory(scene: Scene, difference: Difference) -> bool:
     old = scene.before[-1].get(difference.name, NO_RUN)
-    return len(old.events) > old.info.history_length and old.task_queue().endswith("gone") and scene.refused[-1]
+    earlier = [runs.get(difference.name, NO_RUN) for runs in scene.before]
+    has_moved = any(
+        run.has_speculative_task and run.task_queue().endswith("gone") and len(run.events) + 1 == len(old.events)
+        for run in earlier
+    )
+    return has_moved and len(old.events) > old.info.history_length and scene.refused[-1]
 
 
 def follows_refused_completion(scene: Scene, difference: Difference) -> bool:
@@ -121,7 +126,7 @@ ALL = [
     ),
     false_alarm(
         "Temporal forgets a waiting update or query, and refuses it when it tries again",
-        r"(update\w*|query): (RESOURCE_EXHAUSTED|FAILED_PRECONDITION) / no answer = .*",
+        r"(update\w*|query): (ALREADY_EXISTS|RESOURCE_EXHAUSTED|FAILED_PRECONDITION) / no answer = .*",
         is_earlier_call,
         ends=True,
     ),

@@ -6,7 +6,7 @@ from functools import partial
 from compare import Difference
 from scene import Known, Scene, Sort
 from server import Message
-from views import attributes, kind_of
+from views import NO_RUN, attributes, kind_of
 
 listed = partial(Known, Sort.LISTED)
 CHILD_END = "CHILD_WORKFLOW_EXECUTION_(COMPLETED|FAILED|CANCELED|TERMINATED|TIMED_OUT)"
@@ -80,6 +80,15 @@ def reapplies_update_twice(scene: Scene, difference: Difference) -> bool:
     return len({*accepted, *admitted}) < len(accepted + admitted)
 
 
+def reset_ends_child(scene: Scene, difference: Difference) -> bool:
+    """The step resets an earlier workflow with the child's id. Temporal's parent waits for the terminated child."""
+    child, step = scene.before[-1].get(scene.step.name, NO_RUN), scene.step
+    is_pending = any(
+        one.run_id == child.info.first_run_id for one in scene.runs(difference)[0].described.pending_children
+    )
+    return step.op == "reset" and is_pending and scene.left.run(step.name).info.first_run_id != child.info.first_run_id
+
+
 ALL = [
     listed(
         "Repeated signal after a reset",
@@ -118,5 +127,11 @@ ALL = [
     ),
     listed(
         "Reset over runs that have the same update id", r"reset: INTERNAL / OK = .*", reapplies_update_twice, ends=True
+    ),
+    listed(
+        "Child that the reset of an earlier workflow with its id terminates",
+        r"history: nothing / CHILD_WORKFLOW_EXECUTION_TERMINATED = .*|run\.pending_children\.workflow_id = .*",
+        reset_ends_child,
+        ends=True,
     ),
 ]

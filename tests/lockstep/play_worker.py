@@ -106,6 +106,8 @@ def complete(side: Side, step: Step, label: str) -> Answer:
     )
     if isinstance(answer, Refusal) and answer.code == "INVALID_ARGUMENT" and task.attempt > 1:
         side.hold(task)  # The servers ignore a bad answer to a later attempt, so the task still runs.
+    if not isinstance(answer, Refusal) or "UnhandledCommand" in answer.message:
+        side.closing[task.workflow_execution.run_id] = isinstance(answer, Refusal)
     side.sticky[step.name] = step["sticky"]
     for eager in getattr(answer, "activity_tasks", ()):
         side.activity_tokens[step.name, eager.activity_id] = eager.task_token
@@ -116,6 +118,7 @@ def complete(side: Side, step: Step, label: str) -> Answer:
 def fail_task(side: Side, step: Step, label: str) -> Answer:
     if not (task := side.tasks.pop(step.name, None)):
         return None
+    side.closing[task.workflow_execution.run_id] = False
     return side.call(
         "RespondWorkflowTaskFailed",
         task_token=task.task_token,

@@ -51,6 +51,8 @@ class Side:
         self.activity_tokens: dict[tuple[str, str], bytes] = {}
         # Updates, queries and polls for results, by the label of their step.
         self.waiting: dict[str, Waiting] = {}
+        # By run id: whether the last task tried to close the run, but new events had arrived.
+        self.closing: dict[str, bool] = {}
         # By workflow: the `sticky` option of its last task, and the last poll of its sticky queue.
         self.sticky: dict[str, str] = {}
         self.sticky_polled: dict[str, float] = {}
@@ -73,6 +75,9 @@ class Side:
 
     def activity(self, name: str) -> Activity | None:
         return self.activities.get(name, {}).get(self.run_id(name, "0"))
+
+    def is_closing(self, workflow: str) -> bool:
+        return self.closing.get(self.run_id(workflow, "0"), False)
 
     def target(self, step: Step) -> Fields:
         return dict(workflow_id=self.prefix + step.name, run_id=self.run_id(step.name, step["run"]))

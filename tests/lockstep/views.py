@@ -11,7 +11,6 @@ from temporalio.api.workflowservice.v1 import DescribeWorkflowExecutionResponse
 # Values in the enums for the states of runs, tasks and activities.
 RUNNING = SCHEDULED = 1
 STARTED = 2
-UNHANDLED_COMMAND = 1  # a cause of a failed workflow task
 KINDS = {number: name.removeprefix("EVENT_TYPE_") for name, number in EventType.items()}
 # No case waits for a time that is further away.
 NEAR_S = 45
@@ -135,12 +134,6 @@ class Run(View):
     def has_speculative_task(self) -> bool:
         """A task that only carries updates is shown in the history, but not stored."""
         return self.has_task and self.task.attempt == 1 and len(self.events) > self.info.history_length
-
-    @property
-    def is_closing(self) -> bool:
-        """The last task tried to close the run, but new events had arrived."""
-        ends = self.all("WORKFLOW_TASK_FAILED", "WORKFLOW_TASK_COMPLETED")
-        return bool(ends) and getattr(ends[-1], "cause", 0) == UNHANDLED_COMMAND
 
     @property
     def is_from_reset(self) -> bool:

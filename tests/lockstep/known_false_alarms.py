@@ -107,6 +107,17 @@ def forgot_unstick(scene: Scene, difference: Difference) -> bool:
     return "unstick" in marks and "refused" in since and "complete" not in since
 
 
+def forgot_that_update_was_sent(scene: Scene, difference: Difference) -> bool:
+    """While the task ran, Temporal refused a call for its workflow, or the start of a child with its id."""
+    for step, refused in zip(reversed(scene.steps[:-1]), reversed(scene.refused[:-1]), strict=True):
+        is_own = step.name == difference.name
+        if is_own and step.op in ("poll", "complete"):
+            break
+        if (is_own and refused) or any((one.op, one.name) == ("child", difference.name) for one in step.commands):
+            return scene.step.op == "complete"
+    return False
+
+
 ALL = [
     false_alarm(
         "the time-out of a workflow task has jitter from the fourth attempt on",
@@ -175,6 +186,12 @@ ALL = [
         "Temporal resets a sticky queue only in memory",
         r"WORKFLOW_TASK_SCHEDULED\.(attempt = 1 / 2|task_queue\.name = \w-sticky-\w+ / \w)",
         forgot_unstick,
+        ends=True,
+    ),
+    false_alarm(
+        "Temporal forgets that a task carries an update",
+        r"update\w*: no answer / (FAILED_PRECONDITION|OK) = .*",
+        forgot_that_update_was_sent,
         ends=True,
     ),
 ]

@@ -44,7 +44,8 @@ def take(side: Side, workflow: str, expect_sticky: bool) -> Answer:
     if workflow in side.sticky_polled:
         queues.insert(0 if expect_sticky else 1, sticky_queue(side, workflow))
     polls, task = [], None
-    for turn in range(8 * side.pace.slowness):
+    # A node that has just started gives every sticky worker 10 s to appear.
+    for turn in range(20 + 8 * side.pace.slowness):
         polls += [side.begin("PollWorkflowTaskQueue", task_queue=queue) for queue in queues[turn : turn + 1]]
         if task := next(filter(None, (call.answer(0.5 / len(polls)) for call in reversed(polls))), None):
             break

@@ -120,6 +120,8 @@ rules! {
         "A pause and new options keep the time at which an attempt was scheduled. Removed heartbeat details lose their time.";
     StickyTaskRules 3
         "A task that starts from the normal queue ends the use of the sticky queue. The sticky time-out also holds for the task of an update.";
+    NextUpdateWakesRun 3
+        "An update that waits behind a rejected one also wakes a workflow before its first task.";
     ScheduleBudget 3
         "A schedule that has spent the budget of a mutation continues in a later one.";
     SchedulesRefuseAtLimits 3

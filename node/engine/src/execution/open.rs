@@ -109,7 +109,7 @@ impl<'set, 'tables> Execution<'set, 'tables> {
         self.schedule_workflow_task()
     }
 
-    pub(super) fn end_first_task_wait(&mut self) {
+    pub(crate) fn end_first_task_wait(&mut self) {
         if std::mem::take(&mut self.run.first_task_pending) {
             let at = self.run.times.execution_at;
             self.remove_due(at, &DueKind::FirstWorkflowTask);

@@ -343,6 +343,9 @@ fn schedule_next(
         if inline {
             execution.schedule_speculative_task()?;
         } else {
+            if execution.set.follows(Rule::NextUpdateWakesRun) {
+                execution.end_first_task_wait();
+            }
             execution.schedule_workflow_task()?;
         }
     } else {

@@ -122,6 +122,8 @@ rules! {
         "A task that starts from the normal queue ends the use of the sticky queue. The sticky time-out also holds for the task of an update.";
     NextUpdateWakesRun 3
         "An update that waits behind a rejected one also wakes a workflow before its first task.";
+    HeartbeatResetStays 3
+        "A second reset of a running activity does not withdraw the reset of its heartbeat.";
     ScheduleBudget 3
         "A schedule that has spent the budget of a mutation continues in a later one.";
     SchedulesRefuseAtLimits 3

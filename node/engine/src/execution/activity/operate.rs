@@ -132,7 +132,9 @@ pub(crate) fn reset<'tables>(
             activity.attempt = 1;
         }
         activity.added.reset_requested = true;
-        activity.added.drops_heartbeat = options.reset_heartbeat;
+        if options.reset_heartbeat || !owner.set().follows(Rule::HeartbeatResetStays) {
+            activity.added.drops_heartbeat = options.reset_heartbeat;
+        }
         store_with_due_times(owner, activity);
         return Ok(());
     }

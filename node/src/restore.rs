@@ -4,8 +4,10 @@
 //! these changes durable, and the other members get the files of this mark. So all members begin with the same
 //! state and the same log position. Their logs are empty and continue from there.
 
+mod progress;
 mod survivor;
 
+pub(crate) use progress::Progress;
 pub use survivor::{SurvivorError, restore_from_data_dir};
 
 use crate::entropy::Entropy;
@@ -17,7 +19,6 @@ use std::path::{Path, PathBuf};
 use std::sync::{Arc, mpsc};
 use std::thread;
 use steadfast_engine::restore::{OpenRuns, new_cluster, void_activities, void_workflow_task};
-use steadfast_engine::tables::grouping;
 use steadfast_engine::{Fault, Timestamp, read::namespace};
 use steadfast_raft::{Peer, Position, restored_log};
 use steadfast_storage::directory::{Directory, DirectoryError, Identity};
@@ -167,18 +168,20 @@ fn write_data_dirs(
         peer.node_uuid = entropy.node_uuid();
         tracing::debug!(node = id, uuid = %peer.node_uuid, "a new data directory");
     }
+    let total_bytes = file_bytes(backup.manifest()).saturating_mul(data_dirs.len() as u64);
+    let mut progress = Progress::new("restoring", total_bytes);
     for (id, dir) in &data_dirs {
         let mut directory = Directory::open(disk.clone(), dir)?;
         let mut state = State::open(disk, index, &directory)?;
         let begun = match &first {
             None => {
-                state.install(backup.manifest().clone(), &Files::Backup(backup))?;
+                state.install(&Files::Backup(backup), &mut progress)?;
                 let begun = state.begin(entropy, &options)?;
                 first.insert((state, begun)).1.clone()
             }
             Some((with, begun)) => {
                 let pinned = with.store.manifest();
-                state.install(pinned.manifest().clone(), &Files::Pinned(&pinned))?;
+                state.install(&Files::Pinned(&pinned), &mut progress)?;
                 begun.clone()
             }
         };
@@ -206,6 +209,23 @@ fn write_data_dirs(
         open_runs: begun.open_runs,
         data_dirs,
     })
+}
+
+fn file_bytes(manifest: &Manifest) -> u64 {
+    let lengths = manifest.files().map(|file| file.len);
+    lengths.fold(0, u64::saturating_add)
+}
+
+/// Returns bytes of a pinned file from `offset` on, and counts them.
+fn read_pinned(
+    pinned: &PinnedManifest,
+    name: &str,
+    offset: u64,
+    progress: &mut Progress,
+) -> Result<bytes::Bytes, StateError> {
+    let bytes = pinned.bytes(name, offset)?;
+    progress.add(bytes.len() as u64);
+    Ok(bytes)
 }
 
 /// The source of the files of a state.
@@ -243,7 +263,7 @@ impl State {
             disk.clone(),
             index.clone(),
             &directory.state_dir(),
-            sizes.state(grouping),
+            sizes.state(),
         )?;
         Ok(Self {
             store,
@@ -252,11 +272,18 @@ impl State {
         })
     }
 
-    fn install(&mut self, manifest: Manifest, files: &Files<'_>) -> Result<(), RestoreError> {
-        let mut staging = self.store.stage(manifest)?;
+    /// Copies a state. It keeps the format of its manifest.
+    fn install(&mut self, files: &Files<'_>, progress: &mut Progress) -> Result<(), RestoreError> {
+        let manifest = match files {
+            Files::Backup(backup) => backup.manifest(),
+            Files::Pinned(pinned) => pinned.manifest(),
+        };
+        let mut staging = self.store.stage(manifest.clone())?;
         match files {
-            Files::Backup(backup) => backup.fill(&mut staging)?,
-            Files::Pinned(pinned) => staging.fill(|name, offset| pinned.bytes(name, offset))?,
+            Files::Backup(backup) => backup.fill(&mut staging, |bytes| progress.add(bytes))?,
+            Files::Pinned(pinned) => {
+                staging.fill(|name, offset| read_pinned(pinned, name, offset, progress))?;
+            }
         }
         self.store.install(staging.finish()?)?;
         Ok(self.keeper.settle()?)

@@ -2,6 +2,8 @@
 
 #[path = "backup/survivor.rs"]
 mod survivor;
+#[path = "backup/update.rs"]
+mod update;
 
 use prost::bytes::Bytes;
 use std::sync::Arc;
@@ -275,6 +277,7 @@ async fn a_restored_cluster_has_all_that_was_acknowledged_before_the_backup_and_
     assert_eq!(made["node_id"], follower, "the node that was asked gave it");
     let refused = steadfast(&make).await?.refused()?;
     assert!(refused.contains("choose an empty folder"), "{refused}");
+    assert!(refused.contains("--update"), "{refused}");
 
     stop.store(true, Ordering::Relaxed);
     let started = during

@@ -1,15 +1,20 @@
 //! `steadfast backup`: copies the state files of a running cluster into a folder.
 
+mod origin;
+
 use crate::cli::cluster::{Admin, ask_any, leader_of};
 use crate::cli::{Failure, Output, one_thread_runtime, say};
 use crate::config;
+use crate::restore::Progress;
+use origin::{Origin, SUMMARY, check_cluster, replace_file};
+use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 use steadfast_proto::internal::admin::v1 as admin;
 use steadfast_proto::internal::admin::v1::backup_part::Part;
 use steadfast_storage::disk::RealDisk;
-use steadfast_storage::state::{BackupWriter, Manifest};
+use steadfast_storage::state::{BackupWriter, Manifest, StateError};
 use tokio::time::timeout;
 use tonic::Streaming;
 
@@ -18,8 +23,6 @@ use tonic::Streaming;
 const BEGIN_LIMIT: Duration = Duration::from_secs(130);
 /// A node that sends nothing for this long has failed.
 const IDLE_LIMIT: Duration = Duration::from_secs(60);
-/// The file with a summary for people; no program reads it.
-const SUMMARY: &str = "BACKUP.json";
 /// Limits one message. The manifest may have some megabytes; all other messages are small.
 const MESSAGE_BYTES: usize = 8 << 20;
 
@@ -34,6 +37,9 @@ pub struct BackupArgs {
     /// Write the backup into this new or empty folder
     #[arg(long, env = "STEADFAST_OUT", value_name = "DIR")]
     pub out: PathBuf,
+    /// Update the backup of this cluster that the folder may hold; copy only the missing files
+    #[arg(long, env = "STEADFAST_UPDATE")]
+    pub update: bool,
     /// Copy at most this many MiB a second
     #[arg(long, env = "STEADFAST_MIB_PER_SECOND", default_value_t = 64, value_name = "N",
           value_parser = clap::value_parser!(u64).range(1..=100_000))]
@@ -54,6 +60,8 @@ struct Summary {
     index: u64,
     term: u64,
     bytes: u64,
+    /// The bytes of files that the node has sent in this run.
+    sent_bytes: u64,
     files: usize,
     /// The program version of that node.
     version: String,
@@ -61,20 +69,63 @@ struct Summary {
 
 /// Makes a backup.
 pub fn run(args: BackupArgs) -> Result<(), Failure> {
-    one_thread_runtime()?.block_on(make(args))
+    one_thread_runtime()?.block_on(make(&args))
 }
 
-async fn make(args: BackupArgs) -> Result<(), Failure> {
-    if std::fs::read_dir(&args.out).is_ok_and(|mut files| files.next().is_some()) {
+async fn make(args: &BackupArgs) -> Result<(), Failure> {
+    if !args.update && std::fs::read_dir(&args.out).is_ok_and(|mut files| files.next().is_some()) {
         return Err(Failure::failed(format!(
-            "{} is not empty, and nothing in it was changed; choose an empty folder",
+            "{} is not empty, and nothing in it was changed; choose an empty folder, or add \
+             --update to update the backup in it",
             args.out.display()
         )));
     }
-    let (mut near, status) = ask_any(&args.address).await?;
+    let (writer, mut summary) = copy(args).await?;
+    let _locked = match writer.finish() {
+        // The bytes of an interrupted backup can be checked only when their file is complete.
+        Err(StateError::Staged(why)) if args.update => {
+            tracing::warn!("{why}; fetching the file again");
+            let (writer, mut again) = copy(args).await?;
+            again.sent_bytes += summary.sent_bytes;
+            summary = again;
+            writer.finish()
+        }
+        finished => finished,
+    }
+    .map_err(Failure::failed)?;
+    write_summary(&summary, &args.out, args.output)
+}
+
+/// Copies the files of a new mark that the folder lacks.
+async fn copy(args: &BackupArgs) -> Result<(BackupWriter, Summary), Failure> {
+    let (disk, out) = (Arc::new(RealDisk), &args.out);
+    let (mut near, status) = choose_node(&args.address, Origin::read(out)).await?;
     let mut leader = leader_of(&mut near, &status).await?;
-    let index = take_mark(&mut leader).await?;
-    let mut parts = begin(near, index, args.mib_per_second << 20).await?;
+    let (folder, held) = if args.update {
+        let mut folder = BackupWriter::update(disk.clone(), out).map_err(Failure::failed)?;
+        check_cluster(out, folder.earlier().is_some(), &status.cluster_id)?;
+        let files = folder.earlier().into_iter().flat_map(Manifest::files);
+        let bytes = files.map(|file| file.len).sum();
+        let mut progress = Progress::new("checking the earlier backup", bytes);
+        // The check may take minutes, and the connections must answer pings meanwhile.
+        let check = tokio::task::spawn_blocking(move || {
+            let held = folder.held(|bytes| progress.add(bytes));
+            (folder, held)
+        });
+        let (folder, held) = match check.await {
+            Err(error) if error.is_panic() => std::panic::resume_unwind(error.into_panic()),
+            checked => checked.map_err(Failure::failed)?,
+        };
+        (Some(folder), held.map_err(Failure::failed)?)
+    } else {
+        (None, BTreeMap::new())
+    };
+    let request = admin::BackupRequest {
+        index: take_mark(&mut leader).await?,
+        bytes_per_second: args.mib_per_second << 20,
+        held,
+    };
+    let mut parts = begin(near, request).await?;
     let head = match next(&mut parts).await? {
         Some(Part::Head(head)) => head,
         Some(Part::Chunk(_)) | None => {
@@ -83,28 +134,72 @@ async fn make(args: BackupArgs) -> Result<(), Failure> {
     };
     let manifest = Manifest::decode(&head.manifest).map_err(Failure::failed)?;
     let files = manifest.files().count();
-    let mut writer =
-        BackupWriter::begin(Arc::new(RealDisk), &args.out, manifest).map_err(Failure::failed)?;
-    while let Some(part) = next(&mut parts).await? {
-        match part {
-            Part::Chunk(chunk) => writer
-                .write(&chunk.name, chunk.offset, &chunk.bytes)
-                .map_err(Failure::failed)?,
-            Part::Head(_) => return Err(Failure::failed("the node sent two lists of files")),
+    let writer = match folder {
+        Some(folder) => {
+            // A proxy or a new process may have answered at the same address.
+            check_cluster(out, folder.earlier().is_some(), &head.cluster_id)?;
+            folder.begin(manifest)
         }
-    }
-    writer.finish().map_err(Failure::failed)?;
-    let summary = Summary {
+        None => BackupWriter::begin(disk, out, manifest),
+    };
+    let mut writer = writer.map_err(Failure::failed)?;
+    let origin = Origin {
         cluster_id: head.cluster_id,
+        node_id: head.node_id,
+    };
+    origin.write(out)?;
+    let summary = Summary {
+        cluster_id: origin.cluster_id,
         cluster_name: head.cluster_name,
         node_id: head.node_id,
         index: head.index,
         term: head.term,
         bytes: head.bytes,
+        sent_bytes: receive(&mut parts, &mut writer).await?,
         files,
         version: head.version,
     };
-    write_summary(&summary, &args.out, args.output)
+    Ok((writer, summary))
+}
+
+/// Returns the node that sent the earlier backup, or else the first that answers. Nodes merge at
+/// their own pace, so another node may have other files.
+async fn choose_node(
+    addresses: &[String],
+    origin: Option<Origin>,
+) -> Result<(Admin, admin::StatusResponse), Failure> {
+    if let Some(origin) = origin {
+        for address in addresses.chunks(1) {
+            match ask_any(address).await {
+                Ok((node, status)) if status.node_id == origin.node_id => {
+                    return Ok((node, status));
+                }
+                Ok(_) | Err(_) => {}
+            }
+        }
+    }
+    ask_any(addresses).await
+}
+
+/// Writes the rest of the stream into the backup. Returns the number of bytes.
+async fn receive(
+    parts: &mut Streaming<admin::BackupPart>,
+    writer: &mut BackupWriter,
+) -> Result<u64, Failure> {
+    let mut progress = Progress::new("backing up", writer.missing_bytes());
+    let mut sent_bytes = 0;
+    while let Some(part) = next(parts).await? {
+        let chunk = match part {
+            Part::Chunk(chunk) => chunk,
+            Part::Head(_) => return Err(Failure::failed("the node sent two lists of files")),
+        };
+        writer
+            .write(&chunk.name, chunk.offset, &chunk.bytes)
+            .map_err(Failure::failed)?;
+        sent_bytes += chunk.bytes.len() as u64;
+        progress.add(chunk.bytes.len() as u64);
+    }
+    Ok(sent_bytes)
 }
 
 async fn take_mark(leader: &mut Admin) -> Result<u64, Failure> {
@@ -120,13 +215,8 @@ async fn take_mark(leader: &mut Admin) -> Result<u64, Failure> {
 
 async fn begin(
     near: Admin,
-    index: u64,
-    bytes_per_second: u64,
+    request: admin::BackupRequest,
 ) -> Result<Streaming<admin::BackupPart>, Failure> {
-    let request = admin::BackupRequest {
-        index,
-        bytes_per_second,
-    };
     let mut near = near.max_decoding_message_size(MESSAGE_BYTES);
     match timeout(BEGIN_LIMIT, near.backup(request)).await {
         Ok(Ok(answer)) => Ok(answer.into_inner()),
@@ -143,20 +233,19 @@ async fn next(parts: &mut Streaming<admin::BackupPart>) -> Result<Option<Part>, 
         )),
         Ok(Ok(None)) => Ok(None),
         Ok(Err(status)) => Err(Failure::failed(format!(
-            "the backup is incomplete and cannot be restored: {}",
+            "the new backup is incomplete and cannot be restored: {}; continue it with --update",
             status.message()
         ))),
         Err(_) => Err(Failure::failed(
-            "the node stopped sending; the backup is incomplete and cannot be restored",
+            "the node stopped sending; the new backup is incomplete and cannot be restored; \
+             continue it with --update",
         )),
     }
 }
 
 fn write_summary(summary: &Summary, out: &Path, output: Output) -> Result<(), Failure> {
     let json = serde_json::to_string(summary).map_err(Failure::failed)?;
-    let path = out.join(SUMMARY);
-    std::fs::write(&path, format!("{json}\n"))
-        .map_err(|error| Failure::failed(format!("{}: {error}", path.display())))?;
+    replace_file(out, SUMMARY, &json)?;
     match output {
         Output::Json => say(&json),
         Output::Text => say(&format!(

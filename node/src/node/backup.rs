@@ -2,6 +2,7 @@
 
 use crate::api::{AdminError, BackupStream};
 use crate::shard::Shard;
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 use steadfast_engine::read::namespace;
@@ -45,7 +46,7 @@ impl Backups {
         }
     }
 
-    /// Waits until a mark at `index` or later is durable here, and streams its files.
+    /// Waits until a mark at `index` or later is durable here, and prepares the stream of its files.
     pub(super) async fn begin(
         &self,
         index: u64,
@@ -82,19 +83,21 @@ impl Backups {
         }
         let pinned = store.manifest();
         let head = self.head(&pinned)?;
-        let (parts, stream) = mpsc::channel(WAITING_PARTS_MAX);
         let pace = match bytes_per_second {
             0 => DEFAULT_BYTES_PER_SECOND,
             given => given,
         };
         let watchdog = self.shard.watchdog().clone();
-        self.shard.watchdog().task("backup", async move {
-            let sent = send_files(pinned, head, parts.clone(), pace, permit);
-            if watchdog.call(sent).await.is_none() {
-                send_failure(&parts, "a bug, see the node's log".to_owned()).await;
-            }
-        });
-        Ok(Box::pin(ReceiverStream::new(stream)))
+        Ok(Box::new(move |held| {
+            let (parts, stream) = mpsc::channel(WAITING_PARTS_MAX);
+            watchdog.clone().task("backup", async move {
+                let sent = send_files(pinned, head, held, parts.clone(), pace, permit);
+                if watchdog.call(sent).await.is_none() {
+                    send_failure(&parts, "a bug, see the node's log".to_owned()).await;
+                }
+            });
+            Box::pin(ReceiverStream::new(stream))
+        }))
     }
 
     fn head(&self, pinned: &PinnedManifest) -> Result<wire::BackupHead, AdminError> {
@@ -119,10 +122,12 @@ impl Backups {
 
 type Parts = mpsc::Sender<Result<wire::BackupPart, Status>>;
 
-/// Sends all files. After an error the stream ends early, and the client does not finish its backup.
+/// Sends all bytes that the client does not hold. After an error the stream ends early, and the
+/// client does not finish its backup.
 async fn send_files(
     pinned: PinnedManifest,
     head: wire::BackupHead,
+    held: BTreeMap<String, u64>,
     parts: Parts,
     pace: u64,
     _permit: OwnedSemaphorePermit,
@@ -134,7 +139,9 @@ async fn send_files(
     let mut sent: u64 = 0;
     let files: Vec<_> = pinned.manifest().files().cloned().collect();
     for file in files {
-        let mut offset = 0;
+        // The client discards a file that is too long.
+        let here = held.get(&file.name).filter(|bytes| **bytes <= file.len);
+        let mut offset = here.copied().unwrap_or(0);
         while offset < file.len {
             let millis = sent.saturating_mul(1_000) / pace;
             sleep_until(begun + Duration::from_millis(millis)).await;

@@ -4,8 +4,8 @@
 //! applies the whole log to that copy. The result becomes a backup, which is restored as any other.
 
 use super::{
-    RestoreError, RestoreOptions, Restored, State, check_engine_version, discard, new_data_dirs,
-    restore,
+    Progress, RestoreError, RestoreOptions, Restored, State, check_engine_version, discard,
+    file_bytes, new_data_dirs, read_pinned, restore,
 };
 use crate::node::Environment;
 use crate::shard::{Seed, Shard, ShardParts};
@@ -130,13 +130,19 @@ fn copy_files(from: &Path, to: &Path) -> io::Result<()> {
     if !from.try_exists()? {
         return Ok(());
     }
+    let (mut files, mut total_bytes) = (Vec::new(), 0);
     for entry in fs::read_dir(from)? {
         let entry = entry?;
         if entry.path().is_file() {
-            // `fs::copy` would make the copy of a read-only file read-only.
-            let mut copy = File::create(to.join(entry.file_name()))?;
-            io::copy(&mut File::open(entry.path())?, &mut copy)?;
+            total_bytes += fs::metadata(entry.path())?.len();
+            files.push(entry);
         }
+    }
+    let mut progress = Progress::new("copying the node's files", total_bytes);
+    for entry in files {
+        // `fs::copy` would make the copy of a read-only file read-only.
+        let mut copy = File::create(to.join(entry.file_name()))?;
+        progress.add(io::copy(&mut File::open(entry.path())?, &mut copy)?);
     }
     Ok(())
 }
@@ -180,7 +186,8 @@ fn back_up(
     }
     let files = state.store.manifest();
     let mut writer = BackupWriter::begin(disk.clone(), backup, files.manifest().clone())?;
-    writer.fill(|name, offset| files.bytes(name, offset))?;
+    let mut progress = Progress::new("saving the node's state", file_bytes(files.manifest()));
+    writer.fill(|name, offset| read_pinned(&files, name, offset, &mut progress))?;
     writer.finish()?;
     let mut others = member_ids(&machine.applied().1)?;
     others.remove(&node_id);

@@ -42,7 +42,7 @@ pub use due::{Due, DueKind};
 pub use execution_count::Shown;
 pub use external::{External, ExternalKind};
 pub use history::{BranchUse, BufferedEvent, HistoryBatch};
-pub use key::{Key, grouping, run_prefix};
+pub use key::{Key, QUEUE_PREFIXES, grouping, run_prefix};
 pub use meta::{Config, Limits, Meta};
 pub use namespace::Namespace;
 pub use outbox::{
@@ -127,6 +127,12 @@ pub trait Tables {
         limit: usize,
         reverse: bool,
     ) -> Result<Vec<(Key, Arc<Record>)>, Fault>;
+
+    /// The keys of the same records. A store on disk reads no large value for them.
+    fn keys(&self, from: &[u8], to: &[u8], limit: usize, reverse: bool) -> Result<Vec<Key>, Fault> {
+        let found = self.scan(from, to, limit, reverse)?;
+        Ok(found.into_iter().map(|(key, _)| key).collect())
+    }
 }
 
 /// All records of the state. The order of the variants is part of the stored format: append only.

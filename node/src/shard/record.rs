@@ -135,6 +135,12 @@ impl Tables for View {
             .map(|(key, record)| (key, record.0.clone()))
             .collect())
     }
+
+    fn keys(&self, from: &[u8], to: &[u8], limit: usize, reverse: bool) -> Result<Vec<Key>, Fault> {
+        let (from, to) = (Bound::Included(from), Bound::Excluded(to));
+        let found = self.0.keys(from, to, limit, reverse);
+        found.map_err(|error| fault(&error))
+    }
 }
 
 fn fault(error: &StateFault) -> Fault {

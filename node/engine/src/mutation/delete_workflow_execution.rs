@@ -9,7 +9,7 @@ use crate::id::RunRef;
 use crate::mutation::ExecutionTarget;
 use crate::quarantine;
 use crate::reply::{Fault, Reply, Stop};
-use crate::tables::{DueKind, Records, Run, WriteSet, keys, run_prefix};
+use crate::tables::{DueKind, Run, Tables, WriteSet, keys, run_prefix};
 use crate::visibility;
 
 /// Limits the records that one slice deletes, so that a mutation stays small.
@@ -121,21 +121,12 @@ pub(super) fn delete_slice(set: &mut WriteSet<'_>, run: &RunRef) -> Result<bool,
     } else {
         vec![(start, end)]
     };
-    let (mut slice, mut more) = (Vec::new(), false);
-    for found in ranges
-        .into_iter()
-        .flat_map(|(from, to)| Records::between(&*set, from, to))
-    {
-        let (key, _) = found?;
-        // Records that were read together are paid for, so they are deleted together.
-        let pauses = !slice.is_empty() && slice.len() % Records::AT_ONCE == 0 && set.must_pause();
-        more = slice.len() == most || pauses;
-        if more {
-            break;
-        }
-        slice.push(key);
+    let mut slice = Vec::new();
+    for (from, to) in ranges {
+        slice.extend(set.keys(&from, &to, most + 1 - slice.len(), false)?);
     }
-    for key in slice {
+    let more = slice.len() > most;
+    for key in slice.into_iter().take(most) {
         set.delete(key);
     }
     Ok(more)

@@ -174,8 +174,8 @@ pub(crate) fn runs_below<'a>(
     std::iter::from_fn(move || {
         // A fault ends the search.
         let (from, until) = (prefix.as_ref()?, end.take()?);
-        let key = match tables.scan(from, &until, 1, true) {
-            Ok(mut last) => last.pop()?.0,
+        let key = match tables.keys(from, &until, 1, true) {
+            Ok(mut last) => last.pop()?,
             Err(fault) => return Some(Err(fault)),
         };
         let Some(number) = run_number_of_key(&key, id) else {

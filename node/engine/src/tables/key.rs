@@ -149,16 +149,20 @@ pub fn prefix_end(prefix: &[u8]) -> Key {
     Bytes::from_static(&[u8::MAX; 16])
 }
 
-/// Returns the length of the prefix that a group of keys shares. A group is one run, an index
-/// family, or a system family. Storage packs its blocks by group.
+/// The families that are read from the front and soon deleted: due times, task queues, the outbox.
+pub const QUEUE_PREFIXES: &[&[u8]] = &[
+    &[INDEXES, index_family::DUE],
+    &[INDEXES, index_family::QUEUE],
+    &[INDEXES, index_family::OUTBOX],
+];
+
+/// Returns the length of the [`execution_prefix`] with which a key begins. The filters of the state
+/// files contain these prefixes, so a change needs a new format.
 #[must_use]
-pub fn grouping(key: &[u8]) -> usize {
-    if key.first() != Some(&EXECUTIONS) {
-        return key.len().min(2);
-    }
-    let length = match key.get(7..9) {
-        Some(bytes) => usize::from(u16::from_be_bytes([bytes[0], bytes[1]])),
-        None => return key.len(),
+pub fn grouping(key: &[u8]) -> Option<usize> {
+    let [EXECUTIONS, _, _, _, _, _, _, high, low, id @ ..] = key else {
+        return None;
     };
-    key.len().min(9 + length + 8)
+    let length = usize::from(u16::from_be_bytes([*high, *low]));
+    (length <= id.len()).then_some(9 + length)
 }

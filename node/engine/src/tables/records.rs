@@ -17,7 +17,7 @@ pub(crate) struct Records<'tables> {
 
 impl<'tables> Records<'tables> {
     /// Limits the records that are in memory at once.
-    pub(crate) const AT_ONCE: usize = 32;
+    const AT_ONCE: usize = 32;
 
     pub(crate) fn between(tables: &'tables dyn Tables, from: Key, to: Key) -> Self {
         Self {

@@ -274,6 +274,23 @@ impl<'tables> WriteSet<'tables> {
         limit: usize,
         reverse: bool,
     ) -> Result<Vec<(Key, Arc<Record>)>, Fault> {
+        let stored = |limit| self.tables.scan(from, to, limit, reverse);
+        let found = self.with_changes((from, to), limit, reverse, stored, Arc::clone)?;
+        for (_, record) in &found {
+            self.budget.spend_scanned(record);
+        }
+        Ok(found)
+    }
+
+    /// Adds the changes of this mutation to the stored records of a range.
+    fn with_changes<Value>(
+        &self,
+        (from, to): (&[u8], &[u8]),
+        limit: usize,
+        reverse: bool,
+        stored: impl FnOnce(usize) -> Result<Vec<(Key, Value)>, Fault>,
+        value_of: impl Fn(&Arc<Record>) -> Value,
+    ) -> Result<Vec<(Key, Value)>, Fault> {
         self.check_capacity()?;
         if from >= to {
             return Ok(Vec::new());
@@ -287,26 +304,19 @@ impl<'tables> WriteSet<'tables> {
             .iter()
             .filter(|(_, change)| change.is_none())
             .count();
-        let stored = self
-            .tables
-            .scan(from, to, limit.saturating_add(deleted), reverse)?;
-        let mut merged: BTreeMap<Key, Arc<Record>> = stored.into_iter().collect();
+        let mut merged = BTreeMap::from_iter(stored(limit.saturating_add(deleted))?);
         for (key, change) in changed {
             match change {
-                Some(record) => merged.insert(key.clone(), Arc::clone(record)),
+                Some(record) => merged.insert(key.clone(), value_of(record)),
                 None => merged.remove(key),
             };
         }
         let entries = merged.into_iter();
-        let found: Vec<_> = if reverse {
+        Ok(if reverse {
             entries.rev().take(limit).collect()
         } else {
             entries.take(limit).collect()
-        };
-        for (_, record) in &found {
-            self.budget.spend_scanned(record);
-        }
-        Ok(found)
+        })
     }
 
     /// Takes back everything that this mutation did, except for the cluster time.
@@ -377,6 +387,16 @@ impl Tables for WriteSet<'_> {
         reverse: bool,
     ) -> Result<Vec<(Key, Arc<Record>)>, Fault> {
         WriteSet::scan(self, from, to, limit, reverse)
+    }
+
+    fn keys(&self, from: &[u8], to: &[u8], limit: usize, reverse: bool) -> Result<Vec<Key>, Fault> {
+        let stored = |limit| {
+            let keys = self.tables.keys(from, to, limit, reverse)?;
+            Ok(keys.into_iter().map(|key| (key, ())).collect())
+        };
+        let found = self.with_changes((from, to), limit, reverse, stored, |_| ())?;
+        found.iter().for_each(|_| self.budget.spend_record(0));
+        Ok(found.into_iter().map(|(key, ())| key).collect())
     }
 }
 

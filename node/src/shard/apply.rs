@@ -20,6 +20,9 @@ use steadfast_raft::{
 };
 use steadfast_storage::state::{Manifest, PinnedManifest, Staged, Staging, StateStore};
 
+/// No program that lacks format 4 knows this engine version, so nobody can go back to one.
+const FORMAT_4_ENGINE_VERSION: u32 = 3;
+
 /// The shard's state machine, driven by Raft.
 #[derive(Debug)]
 pub struct Machine {
@@ -66,6 +69,10 @@ impl Machine {
                 // With a single thread the keeper could not work during this wait.
                 if self.core.may_block && !self.core.store.wait_for_room() {
                     return Err(Fault::new("the state's keeper has ended"));
+                }
+                let meta = namespace::meta(&self.core.view()).map_err(Fault::new)?;
+                if meta.engine_version >= FORMAT_4_ENGINE_VERSION {
+                    self.core.store.raise_format();
                 }
                 self.core.store.mark(self.membership.clone());
             }
@@ -200,9 +207,12 @@ impl StateMachine for Machine {
 
     fn stage(&mut self, manifest: Bytes) -> Result<Box<dyn SnapshotStage>, Fault> {
         let manifest = Manifest::decode(&manifest).map_err(Fault::new)?;
-        Ok(Box::new(Stage(
-            self.core.store.stage(manifest).map_err(Fault::new)?,
-        )))
+        // A node with a wrong state must keep nothing of it.
+        let staging = match self.core.in_minority() {
+            true => self.core.store.stage(manifest),
+            false => self.core.store.stage_newer(manifest),
+        };
+        Ok(Box::new(Stage(staging.map_err(Fault::new)?)))
     }
 
     fn install(&mut self, snapshot: WholeSnapshot) -> Result<(), Fault> {

@@ -2,7 +2,8 @@
 //! to the same node of the same cluster for good.
 
 use crate::disk::{Disk, DiskLock};
-use crate::format::{FORMATS, Formats};
+use crate::format::Format;
+use crate::state::load_manifest;
 use std::collections::BTreeMap;
 use std::io;
 use std::path::{Path, PathBuf};
@@ -137,17 +138,6 @@ impl Directory {
     /// # Errors
     /// When another process has the lock, the identity is damaged, or the disk fails.
     pub fn open(disk: Arc<dyn Disk>, dir: &Path) -> Result<Directory, DirectoryError> {
-        Self::open_as(disk, dir, FORMATS)
-    }
-
-    /// Does the same as [`Directory::open`], for a program that opens the given formats. Migrates
-    /// an older directory first, step by step. If the process is killed, the next one continues
-    /// after the last complete step.
-    pub fn open_as(
-        disk: Arc<dyn Disk>,
-        dir: &Path,
-        formats: Formats,
-    ) -> Result<Directory, DirectoryError> {
         disk.create_dir_all(dir).map_err(failed("create", dir))?;
         let path = dir.join(LOCK);
         let lock = disk.lock(&path).map_err(|error| match error.kind() {
@@ -156,13 +146,7 @@ impl Directory {
             },
             _ => failed("lock", &path)(error),
         })?;
-        let identity = match read_identity(disk.as_ref(), dir, formats)? {
-            Some((identity, format)) => {
-                migrate(disk.as_ref(), dir, &identity, format, formats)?;
-                Some(identity)
-            }
-            None => None,
-        };
+        let identity = read_identity(disk.as_ref(), dir)?.map(|(identity, _)| identity);
         Ok(Directory {
             disk,
             dir: dir.to_path_buf(),
@@ -188,7 +172,7 @@ impl Directory {
                 self.check(found, &wanted)?;
                 self.check_log(found.node_id)?;
             }
-            None => write_identity(self.disk.as_ref(), &self.dir, &wanted, FORMATS.newest())?,
+            None => self.write_identity(&wanted)?,
         }
         Ok(self.identity.get_or_insert(wanted))
     }
@@ -199,8 +183,17 @@ impl Directory {
     /// # Errors
     /// When the disk fails.
     pub fn reassign(&mut self, wanted: Identity) -> Result<&Identity, DirectoryError> {
-        write_identity(self.disk.as_ref(), &self.dir, &wanted, FORMATS.newest())?;
+        self.write_identity(&wanted)?;
         Ok(self.identity.insert(wanted))
+    }
+
+    /// Writes the identity with the format of the state, which a restore has written before.
+    fn write_identity(&self, identity: &Identity) -> Result<(), DirectoryError> {
+        let (disk, state) = (self.disk.as_ref(), self.state_dir());
+        let manifest = load_manifest(disk, &state).map_err(io::Error::other);
+        let manifest = manifest.map_err(failed("read", &state))?;
+        let format = manifest.unwrap_or_default().format;
+        write_identity(disk, &self.dir, identity, format)
     }
 
     /// Returns a value that can record that the log holds something.
@@ -310,8 +303,8 @@ fn members_text(identity: &Identity) -> String {
 }
 
 /// Formats the identity as readable lines, followed by a checksum.
-fn to_text(identity: &Identity, format: u32) -> Result<String, DirectoryError> {
-    let members = members_text(identity);
+fn to_text(identity: &Identity, format: Format) -> Result<String, DirectoryError> {
+    let (members, format) = (members_text(identity), format.number());
     for (field, text) in [
         ("the cluster name", &identity.cluster_name),
         ("the initial members", &members),
@@ -335,7 +328,7 @@ enum Unreadable {
     Damaged(&'static str),
 }
 
-fn from_text(text: &str, formats: Formats) -> Result<(Identity, u32), Unreadable> {
+fn from_text(text: &str) -> Result<(Identity, Format), Unreadable> {
     let body_end = text
         .rfind("crc ")
         .ok_or(Unreadable::Damaged("it has no checksum"))?;
@@ -351,8 +344,8 @@ fn from_text(text: &str, formats: Formats) -> Result<(Identity, u32), Unreadable
             .ok_or(Unreadable::Damaged("a line is missing"))
     };
     let format = value("format")?;
-    let known = format.parse().ok().filter(|format| formats.opens(*format));
-    let format: u32 = known.ok_or_else(|| Unreadable::Format(formats.refusal(format)))?;
+    let known = format.parse().ok().and_then(Format::of);
+    let format = known.ok_or_else(|| Unreadable::Format(Format::refusal(format)))?;
     if crc != format!("crc {:08x}\n", crc32fast::hash(body.as_bytes())) {
         return Err(Unreadable::Damaged("its checksum does not hold"));
     }
@@ -381,20 +374,15 @@ fn from_text(text: &str, formats: Formats) -> Result<(Identity, u32), Unreadable
     Ok((identity, format))
 }
 
-/// Runs the missing migrations of an older directory. Writes the format after each step, so that no
-/// step is skipped.
-fn migrate(
+/// Raises the format in the identity of a data directory, durably, if it has one.
+pub(crate) fn record_format(
     disk: &dyn Disk,
     dir: &Path,
-    identity: &Identity,
-    mut format: u32,
-    formats: Formats,
+    format: Format,
 ) -> Result<(), DirectoryError> {
-    while let Some(migration) = formats.migration(format) {
-        migration(disk, dir).map_err(failed("migrate", dir))?;
-        format += 1;
-        write_identity(disk, dir, identity, format)?;
-        tracing::info!(format, dir = %dir.display(), "the data directory has a newer format now");
+    if let Some((identity, before)) = read_identity(disk, dir)? {
+        // Also for the same format, because a killed process may not have synced it.
+        write_identity(disk, dir, &identity, format.max(before))?;
     }
     Ok(())
 }
@@ -402,8 +390,7 @@ fn migrate(
 fn read_identity(
     disk: &dyn Disk,
     dir: &Path,
-    formats: Formats,
-) -> Result<Option<(Identity, u32)>, DirectoryError> {
+) -> Result<Option<(Identity, Format)>, DirectoryError> {
     let path = dir.join(IDENTITY);
     let damaged = |what: &str| DirectoryError::Damaged {
         file: path.clone(),
@@ -421,7 +408,7 @@ fn read_identity(
     let read = file.read_at(0, &mut bytes).map_err(failed("read", &path))?;
     bytes.truncate(read);
     let text = String::from_utf8(bytes).map_err(|_| damaged("it is not text"))?;
-    match from_text(&text, formats) {
+    match from_text(&text) {
         Ok(found) => Ok(Some(found)),
         Err(Unreadable::Format(what)) => Err(DirectoryError::UnknownFormat {
             dir: dir.to_path_buf(),
@@ -435,7 +422,7 @@ fn write_identity(
     disk: &dyn Disk,
     dir: &Path,
     identity: &Identity,
-    format: u32,
+    format: Format,
 ) -> Result<(), DirectoryError> {
     let text = to_text(identity, format)?;
     let (new, path) = (dir.join(IDENTITY_NEW), dir.join(IDENTITY));

@@ -1,60 +1,44 @@
 //! Formats of a data directory. Every later release can open the format of an earlier release.
 //!
 //! The format number covers the layout of everything in the directory: log, state files and
-//! manifest. Any change of a layout needs a new format, with a [`Migration`] from the format
-//! before. New fields of records and new kinds of records and mutations need no new format
-//! (`docs/compatibility.md`).
+//! manifest. A directory keeps its format until the cluster's engine version is raised, so that
+//! users can go back until then. New fields of records and new kinds of records and mutations need
+//! no new format (`docs/compatibility.md`).
 
-use crate::disk::Disk;
-use std::io;
-use std::path::Path;
+use serde::{Deserialize, Serialize};
 
-/// Converts a data directory to the next format. The process may be killed at any moment, and then
-/// the migration runs again from the beginning. So each step must be safe to repeat, and old files
-/// must be removed last.
-pub type Migration = fn(&dyn Disk, &Path) -> io::Result<()>;
-
-/// The formats that a program opens.
-#[derive(Debug, Clone, Copy)]
-pub struct Formats {
-    pub oldest: u32,
-    /// Migrations in order, beginning with the one from `oldest`. The last one leads to the newest
-    /// format.
-    pub migrations: &'static [Migration],
+/// The formats that this program reads and writes. The order is stored: append only.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub enum Format {
+    /// That of the first release: state files without index or compression.
+    #[default]
+    Three,
+    /// State files with compressed pages, an index and filters, in layers of several files.
+    Four,
 }
 
-/// The formats of this program. Format 3 is that of the first release.
-pub const FORMATS: Formats = Formats {
-    oldest: 3,
-    migrations: &[],
-};
-
-impl Formats {
-    /// Returns the newest format, in which this program writes.
+impl Format {
     #[must_use]
-    pub fn newest(&self) -> u32 {
-        self.oldest + u32::try_from(self.migrations.len()).unwrap_or(u32::MAX - self.oldest)
+    pub fn number(self) -> u32 {
+        match self {
+            Self::Three => 3,
+            Self::Four => 4,
+        }
     }
 
-    /// Returns whether this program can open a format.
+    /// Returns the format with this number, if this program can open it.
     #[must_use]
-    pub fn opens(&self, format: u32) -> bool {
-        (self.oldest..=self.newest()).contains(&format)
+    pub fn of(number: u32) -> Option<Self> {
+        let mut all = [Self::Three, Self::Four].into_iter();
+        all.find(|format| format.number() == number)
     }
 
     /// Returns the error text for a format that cannot be opened.
     #[must_use]
-    pub fn refusal(&self, found: impl std::fmt::Display) -> String {
-        let (oldest, newest) = (self.oldest, self.newest());
+    pub fn refusal(found: impl std::fmt::Display) -> String {
         format!(
-            "it has format {found}, and this program opens formats {oldest} to {newest}; use the \
-             newer program that wrote it"
+            "it has format {found}, and this program opens formats 3 to 4; use the newer program \
+             that wrote it"
         )
-    }
-
-    /// Returns the migration from a format to the next one, or `None` for the newest format.
-    pub(crate) fn migration(&self, from: u32) -> Option<Migration> {
-        let step = usize::try_from(from.checked_sub(self.oldest)?).ok()?;
-        self.migrations.get(step).copied()
     }
 }

@@ -1,39 +1,50 @@
-//! The replicated state on disk. Recent changes are in memory, in an overlay. Immutable files hold
-//! the durable state. An index over the files can be rebuilt at any time.
+//! The replicated state on disk. Recent changes are in memory, in an overlay. Immutable sorted files
+//! in layers hold the durable state, and answer reads directly.
 //!
 //! The owner applies entries in order with [`StateStore::merge`]. When the replicated input asks
 //! for a mark, the owner calls [`StateStore::mark`], which freezes the overlay. The [`Keeper`]
-//! writes each frozen overlay to a delta file, which makes the mark durable, and then to the index.
-//! A [`StateStore::view`] stays consistent meanwhile. After a restart, the state is that of the
-//! newest durable mark. The log has the later entries.
+//! writes each frozen overlay to a delta file, which makes the mark durable. A [`StateStore::view`]
+//! stays consistent meanwhile. After a restart, the state is that of the newest durable mark. The
+//! log has the later entries.
 
 mod backup;
 mod block;
+mod cache;
+mod dead_ranges;
+mod delta;
 mod digest;
 mod fault;
-mod feed;
+mod file_check;
 mod files;
+mod filter;
+mod fronts;
 #[doc(hidden)]
 pub mod fuzz;
 mod gaps;
 mod index;
 mod keeper;
+mod layer_cursor;
 mod manifest;
+mod manifest_file;
 mod memory_index;
 mod merge;
 mod merge_plan;
 mod open;
 mod options;
 mod overlay;
-mod packed;
+mod page;
 mod record;
 mod record_file;
-mod renewal;
 mod room;
 mod shared;
 mod sled_index;
 mod staging;
-mod undo;
+mod stored;
+mod stored_scan;
+mod table;
+mod table_cursor;
+mod table_index;
+mod table_writer;
 mod view;
 
 pub use backup::{Backup, BackupWriter};
@@ -42,9 +53,9 @@ pub use fault::{IndexError, StateError, StateFault};
 pub use files::{MAX_READ_BYTES, PinnedManifest};
 pub use index::{Index, IndexChange, IndexFactory};
 pub use keeper::{Keeper, KeeperStep};
-pub use manifest::{FileEntry, Manifest};
+pub use manifest::{FileEntry, Layer, LayerFile, Manifest};
 pub use memory_index::{MemoryIndex, MemoryIndexFactory};
-pub use options::StateOptions;
+pub use options::{Grouping, StateOptions};
 pub use record::{DecodeError, Key, MAX_KEY_BYTES, MAX_VALUE_BYTES, Record};
 pub use room::FreeSpace;
 pub use shared::{Durable, StateCounters};
@@ -52,11 +63,13 @@ pub use sled_index::SledIndexFactory;
 pub use staging::{Staged, Staging};
 pub use view::View;
 
+pub(crate) use manifest_file::load as load_manifest;
+
 use crate::Position;
 use crate::disk::Disk;
+use crate::format::Format;
 use bytes::Bytes;
-use manifest::LocalManifest;
-use overlay::Layers;
+use overlay::Current;
 use room::{Reserve, Room};
 use shared::Shared;
 use std::io;
@@ -94,8 +107,8 @@ impl<R: Record> Clone for StateStore<R> {
 }
 
 impl<R: Record> StateStore<R> {
-    /// Opens the state in a directory, or creates an empty state. Reads all files to check them,
-    /// and adds missing records to the index. Blocks for seconds when the state has gigabytes.
+    /// Opens the state in a directory, or creates an empty state. Reads the manifest and the newest
+    /// files. Files of format 3 are read whole, which blocks for seconds for each gigabyte.
     ///
     /// # Errors
     /// [`StateError::Damaged`] names the damaged file. The node must not start then.
@@ -118,28 +131,28 @@ impl<R: Record> StateStore<R> {
     /// Returns the last applied entry. After opening, this is the entry of the newest durable mark.
     #[must_use]
     pub fn applied(&self) -> Option<Position> {
-        self.layers().applied
+        self.current().applied
     }
 
     /// Returns the `meta` of the last mark. After opening, this is the `meta` of the newest durable
     /// mark.
     #[must_use]
     pub fn meta(&self) -> Bytes {
-        self.layers().meta.clone()
+        self.current().meta.clone()
     }
 
     /// Returns a view of the current state. Cheap, and free of cost when dropped before the next
     /// merge.
     #[must_use]
     pub fn view(&self) -> View<R> {
-        View::of(&self.layers())
+        View::of(&self.current(), &self.shared().fronts)
     }
 
     /// Adds the changes of an applied entry to the overlay. They become visible together. There
     /// must be only one writer, and positions must not descend. Several calls may use the same
     /// position, one for each mutation of an entry.
     pub fn merge(&self, changes: Vec<(Key, Option<Arc<R>>)>, applied: Position) {
-        self.layers().merge(changes, applied);
+        self.current().merge(changes, applied);
     }
 
     /// Freezes the overlay at the applied position, without a copy. Call this while applying a
@@ -147,19 +160,24 @@ impl<R: Record> StateStore<R> {
     /// [`StateStore::frozen_full`] is false: wait with [`StateStore::wait_for_room`] or
     /// [`StateStore::wait_for_room_async`] before. Does nothing before the first merge.
     pub fn mark(&self, meta: Bytes) {
-        let mut layers = self.layers();
+        let mut current = self.current();
         let bound = self.shared().options.max_frozen * FROZEN_FACTOR;
         assert!(
-            layers.frozen.len() < bound,
+            current.frozen.len() < bound,
             "the writer waits while too many overlays are frozen"
         );
         let marked_at = &self.shared().marked_at;
         *marked_at.lock() = Some(Instant::now());
-        if layers.freeze(meta) {
-            self.shared().frozen.send_replace(layers.frozen.len());
-            drop(layers);
+        if current.freeze(meta, *self.shared().format.lock()) {
+            self.shared().frozen.send_replace(current.frozen.len());
+            drop(current);
             self.shared().wake.wake();
         }
+    }
+
+    /// Writes all later marks in format 4. Older programs cannot open the state afterwards.
+    pub fn raise_format(&self) {
+        *self.shared().format.lock() = Format::Four;
     }
 
     /// Returns the time at which this node applied the last mark. `None` after opening, until the
@@ -173,20 +191,20 @@ impl<R: Record> StateStore<R> {
     /// Returns the approximate bytes of all overlays: keys, [`Record::weight`] and the maps.
     #[must_use]
     pub fn overlay_bytes(&self) -> usize {
-        self.layers().bytes()
+        self.current().bytes()
     }
 
     /// Returns the approximate bytes of the active overlay, which the next mark would freeze.
     #[must_use]
     pub fn active_bytes(&self) -> usize {
-        self.layers().active_bytes
+        self.current().active_bytes
     }
 
     /// Returns whether the next mark must wait for the keeper, because too many overlays are
     /// frozen.
     #[must_use]
     pub fn frozen_full(&self) -> bool {
-        self.is_full(&self.layers())
+        self.is_full(&self.current())
     }
 
     /// Blocks until the next mark is allowed. Returns false when the store was stopped or its
@@ -194,9 +212,9 @@ impl<R: Record> StateStore<R> {
     #[must_use]
     pub fn wait_for_room(&self) -> bool {
         let shared = self.shared();
-        let mut layers = self.layers();
-        while self.is_full(&layers) && !shared.is_stopping() {
-            shared.room.wait(&mut layers);
+        let mut current = self.current();
+        while self.is_full(&current) && !shared.is_stopping() {
+            shared.room.wait(&mut current);
         }
         !shared.is_stopping()
     }
@@ -216,14 +234,24 @@ impl<R: Record> StateStore<R> {
     #[must_use]
     pub fn counters(&self) -> StateCounters {
         let counts = &self.shared().counts;
-        let deltas = self.shared().files().manifest().deltas.len();
-        let layers = self.layers();
+        let stored = self.shared().stored();
+        let (manifest, cache) = (&stored.manifest, &stored.cache);
+        let (files, file_bytes) = (stored.tables().count() as u64, manifest.file_bytes());
+        let cache_bytes = cache.pages.weight();
+        let current = self.current();
         StateCounters {
-            overlay_records: layers.active.len() as u64,
-            overlay_bytes: layers.bytes() as u64,
-            dead_passed: layers.learned.dead_passed(),
-            frozen: layers.frozen.len() as u64,
-            deltas: deltas as u64,
+            overlay_records: current.active.len() as u64,
+            overlay_bytes: current.bytes() as u64,
+            dead_passed: current.learned.dead_passed(),
+            frozen: current.frozen.len() as u64,
+            deltas: manifest.layers.len().saturating_sub(1) as u64,
+            files,
+            file_bytes,
+            live_bytes: manifest.live_bytes,
+            cache_bytes,
+            pages_read: cache.pages_read.load(Ordering::Relaxed),
+            page_bytes_read: cache.page_bytes_read.load(Ordering::Relaxed),
+            index_scans: self.shared().fronts.scans.load(Ordering::Relaxed),
             merge_lacking_bytes: counts.merge_lacking_bytes.load(Ordering::Relaxed),
             index_puts: counts.index_puts.load(Ordering::Relaxed),
             index_deletes: counts.index_deletes.load(Ordering::Relaxed),
@@ -255,7 +283,7 @@ impl<R: Record> StateStore<R> {
         self.shared().newest_digest.subscribe()
     }
 
-    /// Reads all files, and computes the digest of the durable state without the index. Returns the
+    /// Reads all files, and computes the digest of the durable state from them. Returns the
     /// digest with its mark. Blocks. For inspection and tests.
     ///
     /// # Errors
@@ -263,7 +291,8 @@ impl<R: Record> StateStore<R> {
     pub fn recompute_digest(&self) -> Result<Option<MarkDigest>, StateError> {
         let pinned = self.manifest();
         let Manifest { mark, position, .. } = *pinned.manifest();
-        let digest = merge::digest_of(&pinned)?;
+        pinned.check()?;
+        let (digest, _) = pinned.0.measure()?;
         Ok(position.map(|position| MarkDigest {
             mark,
             position,
@@ -274,7 +303,7 @@ impl<R: Record> StateStore<R> {
     /// Returns the files of the durable state. They stay on disk while the returned value exists.
     #[must_use]
     pub fn manifest(&self) -> PinnedManifest {
-        self.shared().files().pin()
+        PinnedManifest(self.shared().stored())
     }
 
     /// Begins to receive the state of another node, or continues an earlier attempt.
@@ -283,15 +312,24 @@ impl<R: Record> StateStore<R> {
     /// [`StateError::Staged`] for an invalid manifest or one whose files have no room, and
     /// [`StateError::Io`].
     pub fn stage(&self, manifest: Manifest) -> Result<Staging, StateError> {
+        self.stage_beside(manifest, self.manifest())
+    }
+
+    /// Does the same as [`StateStore::stage`], but keeps this node's layers if the other node has
+    /// had the same state, and takes only the newer layers.
+    ///
+    /// # Errors
+    /// Those of [`StateStore::stage`].
+    pub fn stage_newer(&self, manifest: Manifest) -> Result<Staging, StateError> {
+        let own = self.manifest();
+        self.stage_beside(manifest.on_top_of(own.manifest()), own)
+    }
+
+    fn stage_beside(&self, manifest: Manifest, own: PinnedManifest) -> Result<Staging, StateError> {
         let shared = self.shared();
-        let claim = shared.leftovers.lock().claim();
-        let staging = Staging::start(
-            shared.disk.clone(),
-            &shared.dir,
-            manifest,
-            &self.manifest(),
-            claim,
-        )?;
+        let present: Vec<FileEntry> = own.manifest().files().cloned().collect();
+        let held = Arc::new((own, shared.leftovers.lock().claim()));
+        let staging = Staging::start(shared.disk.clone(), &shared.dir, manifest, &present, held)?;
         let rests = staging
             .missing()
             .iter()
@@ -307,7 +345,7 @@ impl<R: Record> StateStore<R> {
         Ok(staging)
     }
 
-    /// Replaces the whole state: overlays, files and index. Blocks while a new index is built.
+    /// Replaces the whole state: overlays and files. Blocks while files of format 3 are read.
     /// Existing views do not change. After a crash, the state is either the old or the new one. The
     /// caller must not merge or mark meanwhile.
     ///
@@ -320,8 +358,7 @@ impl<R: Record> StateStore<R> {
         let Staged {
             manifest,
             moved,
-            present,
-            _claim,
+            _held,
         } = staged;
         // Holds the lock to the end, so that the keeper cannot add a file to the manifest
         // meanwhile.
@@ -333,51 +370,21 @@ impl<R: Record> StateStore<R> {
         }
         disk.sync_dir(&shared.dir)
             .map_err(StateError::io("fsync", &shared.dir))?;
-        let old_number = files.local().index;
-        let local = LocalManifest {
-            index: files.next_index_number(),
-            manifest,
-        };
-        let index = open::index_dir(&shared.dir, local.index);
-        let (packed, progress) = open::build_index(
-            disk,
-            &*shared.factory,
-            &shared.dir,
-            &index,
-            &local.manifest,
-            shared.options,
-            &shared.counts,
-        )?;
-        let generation = self.layers().generation + 1;
-        let next = Layers::on_disk(packed, &local.manifest, generation)?;
-        files.replace(local)?;
-        drop(present);
-        let manifest = files.manifest();
-        let durable = Durable {
-            position: manifest.position,
-            mark: manifest.mark,
-        };
+        let stored = Arc::new(files.open(manifest)?);
+        let generation = self.current().generation + 1;
+        let next = Current::on_disk(stored.clone(), &shared.dir, generation)?;
+        files.save(&stored)?;
         let old = {
-            let mut layers = self.layers();
-            let old = std::mem::replace(&mut *layers, next);
+            let mut current = self.current();
+            let old = std::mem::replace(&mut *current, next);
             shared.digests().clear();
             shared.frozen.send_replace(0);
             shared.room.notify_all();
             old
         };
+        shared.announce(&stored.manifest);
         drop(files);
-        shared
-            .replaced()
-            .push((old.packed.clone(), open::index_dir(&shared.dir, old_number)));
-        drop(old);
-        if let Some(position) = durable.position {
-            shared.add_digest(MarkDigest {
-                mark: durable.mark,
-                position,
-                digest: progress.digest,
-            });
-        }
-        shared.durable.send_replace(durable);
+        drop((old, _held));
         shared.wake.wake();
         Ok(())
     }
@@ -400,11 +407,11 @@ impl<R: Record> StateStore<R> {
         &self.handle.0
     }
 
-    fn layers(&self) -> parking_lot::MutexGuard<'_, Layers<R>> {
-        self.shared().layers()
+    fn current(&self) -> parking_lot::MutexGuard<'_, Current<R>> {
+        self.shared().current()
     }
 
-    fn is_full(&self, layers: &Layers<R>) -> bool {
-        layers.frozen.len() >= self.shared().options.max_frozen
+    fn is_full(&self, current: &Current<R>) -> bool {
+        current.frozen.len() >= self.shared().options.max_frozen
     }
 }

@@ -4,21 +4,15 @@ use super::record::DecodeError;
 use std::io;
 use std::path::{Path, PathBuf};
 
-/// The index has failed. The next start rebuilds the index from the state files.
+/// The index has failed. The files answer until the keeper has built a new one.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-pub enum IndexError {
-    /// The database of the index has failed.
-    #[error("the index of the state failed: {0}")]
-    Store(String),
-    /// The index contains data that was never written.
-    #[error("the index of the state is damaged: {0}")]
-    Damaged(String),
-}
+#[error("the index of the state failed: {0}")]
+pub struct IndexError(pub String);
 
 /// An error while opening, writing or installing the files of the state.
 #[derive(Debug, thiserror::Error)]
 pub enum StateError {
-    /// A file is missing, truncated or changed. The node must not start with it.
+    /// A file is missing, truncated or changed. The node must not run with it.
     #[error(
         "state file {} is damaged: {what}; remove this node from the cluster (`steadfast cluster remove`) and \
          start one with a new --node-id, an empty --data-dir and --join", file.display()
@@ -35,18 +29,6 @@ pub enum StateError {
         what: &'static str,
         path: PathBuf,
         source: io::Error,
-    },
-    #[error(transparent)]
-    Index(#[from] IndexError),
-    /// The index and the files have different contents, because of a bug or silent damage. The next
-    /// start rebuilds the index.
-    #[error("the index at mark {mark} has digest {index:032x}, the files have {files:032x}")]
-    DigestDiffers {
-        mark: u64,
-        /// The digest that was updated with each change of the index.
-        index: u128,
-        /// The digest from reading all files.
-        files: u128,
     },
     /// The files from a peer do not match their manifest, or the manifest is invalid.
     #[error("the received state is not usable: {0}")]
@@ -94,10 +76,7 @@ pub enum StateFault {
         /// The reason.
         source: DecodeError,
     },
-    #[error(transparent)]
-    Index(#[from] IndexError),
-    /// The view is too old, and the old values it needs were dropped. The caller has to take a new
-    /// view.
-    #[error("the view of the state is too old")]
-    ViewExpired,
+    /// A state file is damaged, or the disk has failed. The keeper ends with the same error.
+    #[error("{0}")]
+    Unreadable(String),
 }

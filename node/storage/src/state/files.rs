@@ -1,194 +1,177 @@
 //! The files of the state on disk. A file is deleted only when no holder needs it.
 
+use super::cache::Cache;
 use super::fault::StateError;
-use super::manifest::{FileEntry, LocalManifest, Manifest, save};
-use super::record_file::{FileKind, RecordReader, measure};
-use crate::disk::Disk;
+use super::file_check::{check_table, open_whole};
+use super::layer_cursor::OpenLayer;
+use super::manifest::{Layer, LayerFile, Manifest};
+use super::manifest_file::save;
+use super::options::StateOptions;
+use super::record_file::build_index;
+use super::stored::Stored;
+use super::table::{MemoryPages, Table};
+use super::table_writer::Written;
+use crate::directory::record_format;
+use crate::format::Format;
 use bytes::Bytes;
+use std::collections::BTreeMap;
 use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
+use tokio::time::Instant;
+
+pub(crate) use super::file_check::check_file;
 
 /// Limits the bytes that a call of [`PinnedManifest::read_file`] returns.
 pub const MAX_READ_BYTES: usize = 4 * 1024 * 1024;
 
-/// A file that stays on disk while this value is held.
-#[derive(Debug)]
-pub(crate) struct HeldFile {
-    pub(crate) entry: FileEntry,
-    pub(crate) path: PathBuf,
-}
-
-/// The files in the local manifest, and obsolete files that wait for their removal.
+/// The files in the manifest, and obsolete files that wait for their removal.
 #[derive(Debug)]
 pub(crate) struct Files {
-    disk: Arc<dyn Disk>,
+    cache: Arc<Cache>,
     dir: PathBuf,
-    local: LocalManifest,
-    /// The highest number of an index in this process.
-    newest_index: u64,
-    held: Vec<Arc<HeldFile>>,
-    /// Files that the manifest no longer lists. They are removed when no other holder is left.
-    obsolete: Vec<Arc<HeldFile>>,
+    options: StateOptions,
+    /// By name, each with the bytes of its records.
+    tables: BTreeMap<String, (Arc<Table>, u64)>,
+    /// The format of the manifest on disk.
+    format: Format,
+    /// A state whose manifest may be on disk although saving it failed. Its files must stay.
+    unsure: Vec<Arc<Stored>>,
 }
 
 impl Files {
-    /// Takes over a manifest. Reads all its files and compares them with the manifest.
-    pub(crate) fn open(
-        disk: Arc<dyn Disk>,
+    pub(crate) fn new(
+        cache: Arc<Cache>,
         dir: PathBuf,
-        local: LocalManifest,
-    ) -> Result<Self, StateError> {
-        let held = hold(&dir, &local.manifest);
-        let files = Self {
-            disk,
+        options: StateOptions,
+        format: Format,
+    ) -> Self {
+        Self {
+            cache,
             dir,
-            newest_index: local.index,
-            local,
-            held,
-            obsolete: Vec::new(),
-        };
-        files.pin().check()?;
-        Ok(files)
+            options,
+            tables: BTreeMap::new(),
+            format,
+            unsure: Vec::new(),
+        }
     }
 
-    pub(crate) fn local(&self) -> &LocalManifest {
-        &self.local
-    }
-
-    /// Returns the number for a new index. No other index in this process has it.
-    pub(crate) fn next_index_number(&mut self) -> u64 {
-        self.newest_index += 1;
-        self.newest_index
-    }
-
-    pub(crate) fn manifest(&self) -> &Manifest {
-        &self.local.manifest
-    }
-
-    /// Replaces the durable manifest. The new manifest's files must already be in the directory.
-    pub(crate) fn replace(&mut self, local: LocalManifest) -> Result<(), StateError> {
-        assert!(local.manifest.check().is_ok(), "own manifests make sense");
-        save(&*self.disk, &self.dir, &local)?;
-        self.local = local;
-        let mut held = hold(&self.dir, &self.local.manifest);
-        for file in &mut held {
-            let same = |old: &&Arc<HeldFile>| old.entry == file.entry;
-            if let Some(old) = self
-                .held
-                .iter()
-                .find(same)
-                .or_else(|| self.obsolete.iter().find(same))
-            {
-                *file = old.clone();
+    /// Opens a manifest that this process has not written. Reads files of format 3 whole.
+    pub(crate) fn open(&mut self, mut manifest: Manifest) -> Result<Stored, StateError> {
+        for layer in &mut manifest.layers {
+            for file in &mut layer.files {
+                file.record_bytes = self.open_file(file)?;
             }
         }
-        self.obsolete.append(&mut self.held);
-        self.obsolete
-            .retain(|old| !held.iter().any(|file| Arc::ptr_eq(old, file)));
-        self.held = held;
-        Ok(())
+        let mut stored = self.with_files(manifest);
+        if stored.manifest.format == Format::Three {
+            let (digest, live_bytes) = stored.measure()?;
+            stored.manifest.live_bytes = live_bytes;
+            if let Some(newest) = stored.manifest.layers.last_mut() {
+                newest.digest = digest;
+            }
+        }
+        Ok(stored)
     }
 
-    pub(crate) fn pin(&self) -> PinnedManifest {
-        PinnedManifest {
-            disk: self.disk.clone(),
-            manifest: Arc::new(self.local.manifest.clone()),
-            files: self.held.clone(),
+    /// Returns the bytes of the file's records.
+    fn open_file(&mut self, file: &LayerFile) -> Result<u64, StateError> {
+        if let Some((_, record_bytes)) = self.tables.get(&file.entry.name) {
+            return Ok(*record_bytes);
+        }
+        let path = self.dir.join(&file.entry.name);
+        let opened = open_whole(&*self.cache.disk, &path, &file.entry)?;
+        let (memory, record_bytes) = match file.format {
+            Format::Three => {
+                let (memory, bytes) = build_index(&*opened, &path, &file.entry, &self.options)?;
+                (Some(memory), bytes)
+            }
+            Format::Four => (None, file.record_bytes),
+        };
+        let checked_at = memory.as_ref().map(|_| Instant::now());
+        *self.insert(file, record_bytes, memory).checked_at.lock() = checked_at;
+        Ok(record_bytes)
+    }
+
+    fn insert(&mut self, file: &LayerFile, bytes: u64, memory: Option<MemoryPages>) -> &Table {
+        let entry = &file.entry;
+        let (cache, path) = (self.cache.clone(), self.dir.join(&entry.name));
+        // The name has the checksum, so a known file of this name has the same bytes.
+        let known = self.tables.entry(entry.name.clone());
+        let table = || Arc::new(Table::new(cache, path, entry.clone(), memory));
+        &known.or_insert_with(|| (table(), bytes)).0
+    }
+
+    /// Gives a new file its final name. A manifest must list it before the next sweep.
+    pub(crate) fn add(&mut self, written: Written) -> Result<LayerFile, StateError> {
+        let Written {
+            temporary,
+            file,
+            memory,
+        } = written;
+        let path = self.dir.join(&file.entry.name);
+        let renamed = self.cache.disk.rename(&temporary, &path);
+        renamed.map_err(StateError::io("rename", &temporary))?;
+        let table = self.insert(&file, file.record_bytes, memory);
+        *table.checked_at.lock() = Some(Instant::now());
+        Ok(file)
+    }
+
+    /// Joins a manifest with its files, which must be opened or added.
+    pub(crate) fn with_files(&self, manifest: Manifest) -> Stored {
+        let table =
+            |file: &LayerFile| (file.start.clone(), self.tables[&file.entry.name].0.clone());
+        let open = |layer: &Layer| OpenLayer {
+            floor: layer.floor.clone(),
+            files: layer.files.iter().map(table).collect(),
+        };
+        Stored {
+            layers: manifest.layers.iter().map(open).map(Arc::new).collect(),
+            manifest,
+            cache: self.cache.clone(),
+            grouping: self.options.grouping,
         }
     }
 
-    /// Removes obsolete files that have no other holder.
-    pub(crate) fn sweep(&mut self) -> Result<(), StateError> {
-        let (free, kept): (Vec<_>, Vec<_>) = std::mem::take(&mut self.obsolete)
-            .into_iter()
-            .partition(|file| Arc::strong_count(file) == 1);
-        self.obsolete = kept;
-        for file in free {
-            self.disk
-                .remove(&file.path)
-                .map_err(StateError::io("remove", &file.path))?;
+    /// Replaces the durable manifest. The caller must keep holding the state.
+    pub(crate) fn save(&mut self, stored: &Arc<Stored>) -> Result<(), StateError> {
+        assert_eq!(stored.manifest.check(), Ok(()), "own manifests make sense");
+        let disk = &*self.cache.disk;
+        let format = stored.manifest.format;
+        // An older program must refuse the directory before it takes the manifest for damaged.
+        if let Some(data_dir) = self.dir.parent().filter(|_| format > self.format) {
+            let recorded = record_format(disk, data_dir, format).map_err(io::Error::other);
+            recorded.map_err(StateError::io("raise the format of", data_dir))?;
+            self.format = format;
         }
+        self.unsure.push(stored.clone());
+        save(disk, &self.dir, &stored.manifest)?;
+        self.unsure.clear();
         Ok(())
     }
-}
 
-fn hold(dir: &Path, manifest: &Manifest) -> Vec<Arc<HeldFile>> {
-    manifest
-        .files()
-        .map(|entry| {
-            Arc::new(HeldFile {
-                entry: entry.clone(),
-                path: dir.join(&entry.name),
-            })
-        })
-        .collect()
-}
-
-/// Compares a file with its entry in the manifest.
-pub(crate) fn check_file(
-    disk: &dyn Disk,
-    path: &Path,
-    entry: &FileEntry,
-    kind: FileKind,
-) -> Result<(), StateError> {
-    if !disk
-        .exists(path)
-        .map_err(StateError::io("look for", path))?
-    {
-        return Err(StateError::damaged(path, "it is missing"));
+    /// Removes the files that have no holder. Returns the number of files that remain.
+    pub(crate) fn sweep(&mut self) -> Result<usize, StateError> {
+        let is_free =
+            |_: &String, (table, _): &mut (Arc<Table>, u64)| Arc::strong_count(table) == 1;
+        for (_, (table, _)) in self.tables.extract_if(.., is_free) {
+            let removed = self.cache.disk.remove(&table.path);
+            removed.map_err(StateError::io("remove", &table.path))?;
+        }
+        Ok(self.tables.len())
     }
-    let (len, checksum) = measure(disk, path)?;
-    if len != entry.len {
-        return Err(StateError::damaged(
-            path,
-            format!("it has {len} bytes instead of {}", entry.len),
-        ));
-    }
-    if checksum != entry.checksum {
-        return Err(StateError::damaged(path, "its checksum is wrong"));
-    }
-    let header = *RecordReader::open(disk, path)?.header();
-    if header.kind != kind || header.mark != entry.mark {
-        return Err(StateError::damaged(
-            path,
-            "it is another file than its name says",
-        ));
-    }
-    Ok(())
 }
 
 /// The files of the state at a mark, for a snapshot or a backup. They stay on disk while this value
 /// is held.
 #[derive(Debug, Clone)]
-pub struct PinnedManifest {
-    disk: Arc<dyn Disk>,
-    manifest: Arc<Manifest>,
-    files: Vec<Arc<HeldFile>>,
-}
+pub struct PinnedManifest(pub(crate) Arc<Stored>);
 
 impl PinnedManifest {
-    /// Creates an empty list of files.
-    pub(crate) fn nothing(disk: Arc<dyn Disk>) -> Self {
-        Self {
-            disk,
-            manifest: Arc::default(),
-            files: Vec::new(),
-        }
-    }
-
     /// Returns the list of the files.
     #[must_use]
     pub fn manifest(&self) -> &Manifest {
-        &self.manifest
-    }
-
-    pub(crate) fn files(&self) -> &[Arc<HeldFile>] {
-        &self.files
-    }
-
-    pub(crate) fn disk(&self) -> &dyn Disk {
-        &*self.disk
+        &self.0.manifest
     }
 
     /// Reads all files and compares them with the manifest.
@@ -197,11 +180,8 @@ impl PinnedManifest {
     /// [`StateError::Damaged`] for the first file that does not match the manifest, and
     /// [`StateError::Io`].
     pub fn check(&self) -> Result<(), StateError> {
-        for held in &self.files {
-            let kind = self.manifest.kind(&held.entry.name);
-            check_file(&*self.disk, &held.path, &held.entry, kind)?;
-        }
-        Ok(())
+        let disk = &*self.0.cache.disk;
+        self.0.tables().try_for_each(|file| check_table(disk, file))
     }
 
     /// Returns up to [`MAX_READ_BYTES`] of a file from `offset` on. Returns fewer only at the end
@@ -220,14 +200,15 @@ impl PinnedManifest {
     /// # Errors
     /// `NotFound` when the manifest does not list the file, and errors of the disk.
     pub fn read_file(&self, name: &str, offset: u64, len: usize) -> io::Result<Bytes> {
-        let Some(held) = self.files.iter().find(|held| held.entry.name == name) else {
+        let Some(table) = self.0.tables().find(|table| table.entry.name == name) else {
             return Err(io::Error::new(
                 io::ErrorKind::NotFound,
                 format!("{name} is not in the manifest"),
             ));
         };
-        let file = self.disk.open(&held.path)?;
-        let mut buffer = vec![0; len.min(MAX_READ_BYTES)];
+        let file = self.0.cache.disk.open(&table.path)?;
+        let rest = usize::try_from(table.entry.len.saturating_sub(offset)).unwrap_or(usize::MAX);
+        let mut buffer = vec![0; len.min(MAX_READ_BYTES).min(rest)];
         let mut filled = 0;
         while filled < buffer.len() {
             let count = file.read_at(offset + filled as u64, &mut buffer[filled..])?;

@@ -1,12 +1,12 @@
 //! Remembers gaps: ranges of keys without a live record.
 //!
-//! A queue removes records at its front. Each removed record leaves a tombstone until the deletion
-//! reaches the disk, and a scan from the front would have to skip all tombstones each time. So
+//! A queue removes records at its front. Each removed record leaves a tombstone until a merge
+//! removes it, and a scan from the front would have to skip all tombstones each time. So
 //! scans remember the gaps they find, and later scans jump over them. A scan also remembers an
 //! empty queue, so that the next one need not search the disk. Gaps only make scans faster and
 //! never change their results.
 
-use super::record::Key;
+use super::record::{Key, key_after};
 use imbl::OrdMap;
 use parking_lot::{Mutex, MutexGuard};
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -38,7 +38,7 @@ impl Gaps {
             return;
         }
         let (start, end) = (start.clone(), end.clone());
-        let after = successor(key);
+        let after = Key::from(key_after(key));
         if start == *key {
             self.0.remove(&start);
         } else {
@@ -56,7 +56,7 @@ impl Gaps {
         };
         if end == key {
             let start = start.clone();
-            self.add(start, successor(key));
+            self.add(start, key_after(key).into());
         }
     }
 
@@ -96,14 +96,6 @@ impl Gaps {
             }
         }
     }
-}
-
-/// Returns the smallest key after this one.
-fn successor(key: &Key) -> Key {
-    let mut next = Vec::with_capacity(key.len() + 1);
-    next.extend_from_slice(key);
-    next.push(0);
-    next.into()
 }
 
 #[derive(Debug)]

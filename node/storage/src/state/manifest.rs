@@ -1,20 +1,20 @@
 //! The manifest lists the immutable files that form the state at a mark.
 
-use super::fault::StateError;
-use super::record_file::{FileKind, read_exact};
+use super::dead_ranges::DeadRanges;
+use super::record::Key;
 use crate::Position;
-use crate::disk::Disk;
-use bincode::Options;
+use crate::format::Format;
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
-use std::path::Path;
+use std::collections::{BTreeSet, VecDeque};
+use std::ops::Range;
 
 /// Name of the manifest file. A new manifest replaces the file by a rename.
 pub(crate) const MANIFEST_FILE: &str = "MANIFEST";
-const MANIFEST_TEMPORARY: &str = "MANIFEST.tmp";
-const MAGIC: &[u8; 8] = b"SFMANIF1";
-/// Limits the size of a manifest, far above the size of any real file list.
+/// Limits the size of a manifest. Files grow with the state, so that their list fits.
 pub(crate) const MAX_BYTES: u64 = 4 * 1024 * 1024;
+/// A peer that is more marks behind gets the whole state. A mark every 30 s makes this 34 hours.
+const EARLIER_DIGESTS_MAX: usize = 4_096;
 
 /// An immutable file of the state.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -28,165 +28,174 @@ pub struct FileEntry {
     pub mark: u64,
 }
 
-/// A base file and the later deltas. Together they are the whole state at a mark.
+/// A file and its place in a layer.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct LayerFile {
+    pub entry: FileEntry,
+    pub format: Format,
+    /// The file has the layer's keys from this one up to the start of the next file.
+    pub start: Key,
+    /// The bytes of its records before compression.
+    pub(crate) record_bytes: u64,
+    /// The sum of the hashes of its puts.
+    pub(crate) digest: u128,
+}
+
+/// The changes of a range of marks, cut by key into files.
+///
+/// An unfinished merge is its output layer, followed by its inputs. The output has the keys below
+/// the inputs' floor.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Layer {
+    /// The newest mark whose changes the layer contains.
+    pub mark: u64,
+    /// Records below this key do not count. Empty unless a merge has passed them.
+    pub floor: Key,
+    pub files: Vec<LayerFile>,
+    /// The digest of the whole state at the mark.
+    pub(crate) digest: u128,
+}
+
+/// The layers of the whole state at a mark.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Manifest {
+    /// The format of the manifest and of new files. Files of an older format may remain.
+    pub format: Format,
     /// Number of the newest mark. 0 before the first mark.
     pub mark: u64,
     /// Position of the newest mark. `None` before the first mark.
     pub position: Option<Position>,
     /// The `meta` that the owner of the state passed with the mark.
     pub meta: Bytes,
-    /// The file with all records up to its own mark. `None` while there are only deltas.
-    pub base: Option<FileEntry>,
-    /// Changes after the base, oldest first.
-    pub deltas: Vec<FileEntry>,
+    /// Oldest first. Newer layers override older ones. The first is the base, which needs no
+    /// tombstones.
+    pub layers: Vec<Layer>,
+    /// The bytes of the live records before compression.
+    pub(crate) live_bytes: u64,
+    /// The lower halves of the digests of the marks before the newest, oldest first.
+    pub(crate) earlier_digests: VecDeque<u64>,
+    pub(crate) dead_ranges: DeadRanges,
+}
+
+impl Layer {
+    pub(crate) fn of_file(file: LayerFile, digest: u128) -> Self {
+        Self {
+            mark: file.entry.mark,
+            floor: Key::new(),
+            files: vec![file],
+            digest,
+        }
+    }
+
+    pub(crate) fn file_bytes(&self) -> u64 {
+        self.files.iter().map(|file| file.entry.len).sum()
+    }
+
+    pub(crate) fn record_bytes(&self) -> u64 {
+        self.files.iter().map(|file| file.record_bytes).sum()
+    }
 }
 
 impl Manifest {
-    /// Returns all files, oldest first. Newer files override older ones.
+    /// Returns all files, oldest first. Two layers may share a file, which is then listed once.
     pub fn files(&self) -> impl Iterator<Item = &FileEntry> {
-        self.base.iter().chain(&self.deltas)
+        let mut names = BTreeSet::new();
+        let entries = self.layer_files().map(|file| &file.entry);
+        entries.filter(move |entry| names.insert(&entry.name))
     }
 
-    /// Encodes the manifest for a peer or a backup.
-    #[must_use]
-    pub fn encode(&self) -> Vec<u8> {
-        encode(self)
+    pub(crate) fn layer_files(&self) -> impl Iterator<Item = &LayerFile> {
+        self.layers.iter().flat_map(|layer| &layer.files)
     }
 
-    /// Decodes the bytes from [`Manifest::encode`].
+    pub(crate) fn file_bytes(&self) -> u64 {
+        self.layers.iter().map(Layer::file_bytes).sum()
+    }
+
+    /// Returns the digest of the whole state.
+    pub(crate) fn digest(&self) -> u128 {
+        self.layers.last().map_or(0, |layer| layer.digest)
+    }
+
+    /// Adds the layer of the next mark.
+    pub(crate) fn push_mark(&mut self, layer: Layer) {
+        assert_eq!(layer.mark, self.mark + 1, "marks are written in order");
+        if self.earlier_digests.len() >= EARLIER_DIGESTS_MAX {
+            self.earlier_digests.pop_front();
+        }
+        self.earlier_digests.push_back(lower_half(self.digest()));
+        self.mark = layer.mark;
+        self.layers.push(layer);
+    }
+
+    /// Returns the inputs of the newest unfinished merge.
+    pub(crate) fn unfinished_merge(&self) -> Option<Range<usize>> {
+        let is_input = |layer: &Layer| !layer.floor.is_empty();
+        let last = self.layers.iter().rposition(is_input)?;
+        let output = self.layers[..last]
+            .iter()
+            .rposition(|layer| !is_input(layer))?;
+        Some(output + 1..last + 1)
+    }
+
+    /// Returns the same state on top of the layers of an earlier one, where that is possible.
     ///
-    /// # Errors
-    /// [`StateError::Staged`] when the bytes are not a valid manifest.
-    pub fn decode(bytes: &[u8]) -> Result<Self, StateError> {
-        let manifest: Self = decode(bytes).map_err(StateError::Staged)?;
-        manifest.check().map_err(StateError::Staged)?;
-        Ok(manifest)
-    }
-
-    /// Returns the kind of a listed file.
-    pub(crate) fn kind(&self, name: &str) -> FileKind {
-        match &self.base {
-            Some(base) if base.name == name => FileKind::Base,
-            Some(_) | None => FileKind::Delta,
+    /// Each layer above the base has all changes of its marks, deletions included. So it leads to the
+    /// same state from any of these marks.
+    pub(crate) fn on_top_of(mut self, earlier: &Self) -> Self {
+        let behind = self.mark.checked_sub(earlier.mark + 1);
+        let behind = behind.and_then(|marks| usize::try_from(marks).ok());
+        let known = behind.and_then(|marks| self.earlier_digests.iter().rev().nth(marks));
+        let base = self.layers.first();
+        if known == Some(&lower_half(earlier.digest()))
+            && base.is_some_and(|base| base.mark <= earlier.mark)
+        {
+            self.layers.retain(|layer| layer.mark > earlier.mark);
+            self.layers.splice(..0, earlier.layers.iter().cloned());
         }
+        self
     }
 
-    /// Checks that the marks ascend and that the file names are safe.
+    /// Checks the order of layers and files, and that the file names are safe.
     pub(crate) fn check(&self) -> Result<(), String> {
-        let mut last = 0;
-        for file in self.files() {
-            let plain = file.name.starts_with("base-") || file.name.starts_with("delta-");
-            if !plain
-                || !file
-                    .name
-                    .chars()
-                    .all(|c| c.is_ascii_alphanumeric() || c == '-')
-                || file.name.len() > 100
-            {
-                return Err(format!("{:?} is not the name of a state file", file.name));
+        for LayerFile { entry, .. } in self.layer_files() {
+            let name = &entry.name;
+            let is_plain = name.chars().all(|c| c.is_ascii_alphanumeric() || c == '-');
+            if !is_data(name) || !is_plain || name.len() > 100 {
+                return Err(format!("{name:?} is not the name of a state file"));
             }
-            if file.mark <= last {
-                return Err("the files' marks do not ascend".to_owned());
-            }
-            last = file.mark;
         }
-        if last != self.mark || (self.mark == 0) != self.position.is_none() {
-            return Err("the newest file's mark is not the manifest's".to_owned());
+        let mut newest = 0;
+        for merge in self.layers.chunk_by(|_, next| !next.floor.is_empty()) {
+            let (output, inputs) = (&merge[0], &merge[1..]);
+            let is_whole = inputs.last().is_none_or(|last| {
+                last.mark == output.mark && inputs.iter().all(|input| input.floor == last.floor)
+            });
+            if output.mark <= newest || !output.floor.is_empty() || !is_whole {
+                return Err("the layers' marks do not ascend".to_owned());
+            }
+            newest = output.mark;
+        }
+        if newest != self.mark || (self.mark == 0) != self.position.is_none() {
+            return Err("the newest layer's mark is not the manifest's".to_owned());
+        }
+        let is_sorted = |layer: &Layer| {
+            let first = layer.files.first();
+            first.is_some_and(|first| first.start <= layer.floor)
+                && layer.files.is_sorted_by(|a, b| a.start < b.start)
+        };
+        if !self.layers.iter().all(is_sorted) {
+            return Err("the files of a layer do not ascend".to_owned());
         }
         Ok(())
     }
 }
 
-/// The contents of the manifest file.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct LocalManifest {
-    /// Number of the index's directory. Each install uses a new number.
-    pub(crate) index: u64,
-    pub(crate) manifest: Manifest,
+/// Returns whether a name in the state's directory is that of a state file.
+pub(crate) fn is_data(name: &str) -> bool {
+    name.starts_with("base-") || name.starts_with("delta-")
 }
 
-/// Reads the manifest file. Returns `None` when the file does not exist.
-pub(crate) fn load(disk: &dyn Disk, dir: &Path) -> Result<Option<LocalManifest>, StateError> {
-    let path = dir.join(MANIFEST_FILE);
-    if !disk
-        .exists(&path)
-        .map_err(StateError::io("look for", &path))?
-    {
-        return Ok(None);
-    }
-    let file = disk.open(&path).map_err(StateError::io("open", &path))?;
-    let len = file.len().map_err(StateError::io("measure", &path))?;
-    if len > MAX_BYTES {
-        return Err(StateError::damaged(&path, "it is too long"));
-    }
-    let mut bytes = vec![0; usize::try_from(len).unwrap_or(0)];
-    read_exact(&*file, &path, 0, &mut bytes)?;
-    let local: LocalManifest = decode(&bytes).map_err(|what| StateError::damaged(&path, what))?;
-    local
-        .manifest
-        .check()
-        .map_err(|what| StateError::damaged(&path, what))?;
-    Ok(Some(local))
-}
-
-/// Replaces the manifest file. When this returns, the manifest and all earlier renames in the
-/// directory are durable.
-pub(crate) fn save(disk: &dyn Disk, dir: &Path, local: &LocalManifest) -> Result<(), StateError> {
-    let temporary = dir.join(MANIFEST_TEMPORARY);
-    if disk
-        .exists(&temporary)
-        .map_err(StateError::io("look for", &temporary))?
-    {
-        disk.remove(&temporary)
-            .map_err(StateError::io("remove", &temporary))?;
-    }
-    let file = disk
-        .create(&temporary)
-        .map_err(StateError::io("create", &temporary))?;
-    file.write_at(0, &encode(local))
-        .map_err(StateError::io("write", &temporary))?;
-    file.sync_data()
-        .map_err(StateError::io("fsync", &temporary))?;
-    // The names of the data files must be durable before a manifest lists them.
-    disk.sync_dir(dir).map_err(StateError::io("fsync", dir))?;
-    disk.rename(&temporary, &dir.join(MANIFEST_FILE))
-        .map_err(StateError::io("rename", &temporary))?;
-    disk.sync_dir(dir).map_err(StateError::io("fsync", dir))
-}
-
-fn options() -> impl Options {
-    bincode::DefaultOptions::new()
-        .with_fixint_encoding()
-        .with_limit(MAX_BYTES)
-}
-
-fn encode<T: Serialize>(value: &T) -> Vec<u8> {
-    let mut bytes = MAGIC.to_vec();
-    bytes.extend_from_slice(&[0; 4]);
-    let body = options()
-        .serialize(value)
-        .expect("a manifest has a few dozen files");
-    bytes[8..12].copy_from_slice(&crc32fast::hash(&body).to_le_bytes());
-    bytes.extend_from_slice(&body);
-    bytes
-}
-
-fn decode<T: for<'a> Deserialize<'a>>(bytes: &[u8]) -> Result<T, String> {
-    let Some((magic, rest)) = bytes.split_first_chunk::<8>() else {
-        return Err("it is too short".to_owned());
-    };
-    let Some((crc, body)) = rest.split_first_chunk::<4>() else {
-        return Err("it is too short".to_owned());
-    };
-    if magic != MAGIC {
-        return Err("it is not a manifest of this version".to_owned());
-    }
-    if crc32fast::hash(body) != u32::from_le_bytes(*crc) {
-        return Err("its checksum is wrong".to_owned());
-    }
-    options()
-        .deserialize(body)
-        .map_err(|error| format!("it cannot be decoded: {error}"))
+fn lower_half(digest: u128) -> u64 {
+    u64::try_from(digest & u128::from(u64::MAX)).unwrap_or_default()
 }

@@ -1,215 +1,193 @@
-//! Merges several sorted state files into a single sorted stream, or into a single file.
+//! Merges neighbouring layers into one, a file at a time.
+//!
+//! After each file, the manifest notes the key that the merge has reached, and drops the input files
+//! below it. So a merge needs little room, and continues after a restart.
 
-use super::digest::record_hash;
+use super::block::Value;
+use super::dead_ranges;
 use super::fault::StateError;
-use super::files::PinnedManifest;
-use super::manifest::FileEntry;
-use super::merge_plan::MergePlan;
-use super::record::{Key, RawChange};
-use super::record_file::{FileHeader, FileKind, RecordReader, RecordWriter};
-use super::room::Reserve;
-use crate::disk::Disk;
+use super::files::Files;
+use super::layer_cursor::NewestRecords;
+use super::manifest::{Layer, Manifest};
+use super::merge_plan::{MergePlan, file_bytes};
+use super::options::StateOptions;
+use super::record::Key;
+use super::record_file::{FileHeader, FileKind};
+use super::stored::Stored;
+use super::table::Reading;
+use super::table_cursor::Scan;
+use super::table_writer::TableWriter;
 use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
+use steadfast_planted::{Bug, planted};
 
-/// Reads the newest version of each record from several files, in key order.
-#[derive(Debug)]
-pub(crate) struct NewestRecords {
-    /// Oldest file first.
-    readers: Vec<RecordReader>,
+/// A file grows by its usual size for this many bytes in the key at which it ends. So long keys do
+/// not inflate the manifest.
+const SEPARATOR_BYTES: u64 = 128;
+const TEMPORARY_PREFIX: &str = "merge-";
+
+/// Returns the path of a merge's unfinished file. Merges that run at once have different numbers.
+pub(crate) fn temporary_path(dir: &Path, number: usize) -> PathBuf {
+    dir.join(format!("{TEMPORARY_PREFIX}{number}.tmp"))
 }
 
-impl NewestRecords {
-    /// Opens all files of a manifest except the `skipped` oldest.
-    pub(crate) fn open(pinned: &PinnedManifest, skipped: usize) -> Result<Self, StateError> {
-        let files = pinned.files().iter().skip(skipped);
-        let readers = files.map(|held| RecordReader::open(pinned.disk(), &held.path));
-        Ok(Self {
-            readers: readers.collect::<Result<_, _>>()?,
-        })
-    }
-
-    /// Returns the next record. A deleted record has no value.
-    pub(crate) fn next(&mut self) -> Result<Option<RawChange>, StateError> {
-        let mut first: Option<Key> = None;
-        for reader in &mut self.readers {
-            if let Some((key, _)) = reader.peek()?
-                && first.as_ref().is_none_or(|first| key < first)
-            {
-                first = Some(key.clone());
-            }
-        }
-        let Some(key) = first else {
-            return Ok(None);
-        };
-        let mut newest = None;
-        for reader in &mut self.readers {
-            if reader.peek()?.is_some_and(|(found, _)| *found == key) {
-                newest = reader.next()?;
-            }
-        }
-        Ok(newest)
-    }
-
-    /// Returns the bytes of records read from all files so far.
-    pub(crate) fn read_bytes(&self) -> u64 {
-        self.readers.iter().map(RecordReader::read_bytes).sum()
-    }
+/// Returns whether an error means that the file of a merge found no room.
+pub(crate) fn found_no_room(error: &StateError) -> bool {
+    let StateError::Io { path, source, .. } = error else {
+        return false;
+    };
+    let name = path.file_name().and_then(|name| name.to_str());
+    name.is_some_and(|name| name.starts_with(TEMPORARY_PREFIX))
+        && matches!(
+            source.kind(),
+            ErrorKind::StorageFull | ErrorKind::QuotaExceeded
+        )
 }
 
-/// Computes the digest of the state from its files.
-pub(crate) fn digest_of(pinned: &PinnedManifest) -> Result<u128, StateError> {
-    let mut records = NewestRecords::open(pinned, 0)?;
-    let mut digest = 0_u128;
-    while let Some((key, value)) = records.next()? {
-        digest = digest.wrapping_add(value.map_or(0, |value| record_hash(&key, &value)));
-    }
-    Ok(digest)
-}
-
-/// Merges the newest files of a manifest into a single file. Merging all files creates a base, and
-/// merging only some creates a delta.
+/// Writes the next file of a merge.
 #[derive(Debug)]
 pub(crate) struct FileMerge {
-    pinned: PinnedManifest,
+    pub(crate) plan: MergePlan,
+    /// The file's first possible key. Not empty if the output layer exists already.
+    start: Key,
     kind: FileKind,
-    skipped: usize,
-    /// The merge gives up when no more than this space is free.
-    pub(crate) reserve: Reserve,
+    file_bytes: u64,
     records: NewestRecords,
-    writer: RecordWriter,
-    digest: u128,
+    writer: TableWriter,
+    /// The start of the next file, once this one is full.
+    end: Option<Key>,
 }
-
-/// A merged file that has its final name, but is not in the manifest yet.
-#[derive(Debug)]
-pub(crate) struct MergedFile {
-    pub(crate) kind: FileKind,
-    pub(crate) entry: FileEntry,
-    /// The files that the merged file replaces.
-    pub(crate) merged: Vec<FileEntry>,
-    /// The digest of the state, if the merged file is a base.
-    pub(crate) digest: Option<u128>,
-}
-
-const TEMPORARY: &str = "merge.tmp";
 
 impl FileMerge {
-    /// Begins to merge all files except the `skipped` oldest. Returns `None` before the first mark.
     pub(crate) fn start(
-        pinned: PinnedManifest,
-        MergePlan { skipped, reserve }: MergePlan,
-        dir: &Path,
-    ) -> Result<Option<Self>, StateError> {
-        let manifest = pinned.manifest();
-        let Some(position) = manifest.position else {
-            return Ok(None);
-        };
-        let kind = if skipped == 0 {
-            FileKind::Base
-        } else {
-            FileKind::Delta
+        stored: &Stored,
+        plan: MergePlan,
+        path: PathBuf,
+        options: StateOptions,
+    ) -> Result<Self, StateError> {
+        let manifest = &stored.manifest;
+        let start = manifest.layers[plan.inputs.start].floor.clone();
+        let kind = match plan.inputs.start - usize::from(!start.is_empty()) {
+            0 => FileKind::Base,
+            _ => FileKind::Delta,
         };
         let header = FileHeader {
             kind,
-            mark: manifest.mark,
-            position,
+            mark: manifest.layers[plan.inputs.end - 1].mark,
+            // Only format 3 stores it, and its merges always end with the newest layer.
+            position: manifest.position.unwrap_or_default(),
         };
-        let writer = RecordWriter::create(pinned.disk(), dir.join(TEMPORARY), &header)?;
-        let records = NewestRecords::open(&pinned, skipped)?;
-        Ok(Some(Self {
-            pinned,
+        let scan = Scan::new(&start, None, Reading::Once);
+        let disk = &*stored.cache.disk;
+        Ok(Self {
+            records: NewestRecords::open(&stored.layers[plan.inputs.clone()], scan)?,
+            writer: TableWriter::create(disk, path, manifest.format, header, options)?,
+            file_bytes: file_bytes(manifest, &options),
+            plan,
+            start,
             kind,
-            skipped,
-            reserve,
-            records,
-            writer,
-            digest: 0,
-        }))
-    }
-
-    /// Returns whether an error means that the file of a merge found no room.
-    pub(crate) fn found_no_room(error: &StateError) -> bool {
-        matches!(error, StateError::Io { path, source, .. } if path.ends_with(TEMPORARY)
-            && matches!(source.kind(), ErrorKind::StorageFull | ErrorKind::QuotaExceeded))
-    }
-
-    /// Removes the file of an unfinished merge.
-    pub(crate) fn remove_file(disk: &dyn Disk, dir: &Path) -> Result<(), StateError> {
-        let path = dir.join(TEMPORARY);
-        if disk
-            .exists(&path)
-            .map_err(StateError::io("look for", &path))?
-        {
-            disk.remove(&path)
-                .map_err(StateError::io("remove", &path))?;
-        }
-        Ok(())
-    }
-
-    /// Reads about `bytes` bytes. Returns the number of bytes read, and whether there are more.
-    pub(crate) fn step(&mut self, bytes: u64) -> Result<(u64, bool), StateError> {
-        let before = self.records.read_bytes();
-        loop {
-            let Some((key, value)) = self.records.next()? else {
-                return Ok((self.records.read_bytes() - before, false));
-            };
-            if let Some(value) = &value {
-                self.digest = self.digest.wrapping_add(record_hash(&key, value));
-            }
-            // A base needs no tombstones, because there are no older files below it.
-            if value.is_some() || self.kind == FileKind::Delta {
-                self.writer.push(&key, value.as_deref())?;
-            }
-            let read = self.records.read_bytes() - before;
-            if read >= bytes {
-                return Ok((read, true));
-            }
-        }
-    }
-
-    /// Completes the file and gives it its final name.
-    pub(crate) fn finish(self, dir: &Path) -> Result<MergedFile, StateError> {
-        let manifest = self.pinned.manifest();
-        let entry = finish_file(
-            self.pinned.disk(),
-            self.writer,
-            dir,
-            self.kind,
-            manifest.mark,
-        )?;
-        let merged = manifest.files().skip(self.skipped).cloned().collect();
-        let digest = (self.kind == FileKind::Base).then_some(self.digest);
-        Ok(MergedFile {
-            kind: self.kind,
-            entry,
-            merged,
-            digest,
+            end: None,
         })
+    }
+
+    /// Reads about `bytes` bytes. Returns the number of bytes read, and whether the file needs more.
+    pub(crate) fn step(&mut self, bytes: u64) -> Result<(u64, bool), StateError> {
+        let mut read = 0;
+        while read < bytes {
+            let Some((cursor, (key, value))) = self.records.cursor().zip(self.records.record())
+            else {
+                return Ok((read, false));
+            };
+            if let Some(end) = self.end_before(key) {
+                let skips = planted(Bug::RecordLostBetweenFiles);
+                self.end = Some(if skips {
+                    [key, &[0]].concat().into()
+                } else {
+                    end
+                });
+                return Ok((read, false));
+            }
+            match value {
+                // A base needs no tombstones, because no older layer lies below it.
+                Value::Deleted if self.kind == FileKind::Base => {}
+                Value::Deleted if planted(Bug::TombstoneDroppedEarly) => {}
+                Value::Deleted => self.writer.push(key, None)?,
+                Value::Inline(value) => self.writer.push(key, Some(value))?,
+                Value::Large { page, hash } => {
+                    let stored = cursor.table.stored(page)?;
+                    self.writer.push_page(key, page, hash, &stored)?;
+                }
+            }
+            read += self.records.advance()?;
+        }
+        Ok((read, true))
+    }
+
+    /// If the file is full, returns the shortest start of a next file that begins with `key`.
+    fn end_before(&self, key: &[u8]) -> Option<Key> {
+        let fills = self.writer.len() / self.file_bytes;
+        let last = self.writer.last_key().filter(|_| fills > 0)?;
+        let shared = last.iter().zip(key).take_while(|(a, b)| a == b).count();
+        (fills > shared as u64 / SEPARATOR_BYTES).then(|| Key::copy_from_slice(&key[..=shared]))
+    }
+
+    /// Returns whether this file is the last of its merge.
+    pub(crate) fn is_last(&self) -> bool {
+        self.end.is_none()
+    }
+
+    /// Completes the file. Returns the state with it, and the file's length.
+    pub(crate) fn finish(
+        self,
+        files: &mut Files,
+        mut manifest: Manifest,
+        options: &StateOptions,
+    ) -> Result<(Stored, u64), StateError> {
+        let (mut inputs, is_first) = (self.plan.inputs, self.start.is_empty());
+        let file = files.add(self.writer.finish(self.start)?)?;
+        let (len, layers) = (file.entry.len, &mut manifest.layers);
+        if is_first {
+            let digest = layers[inputs.end - 1].digest;
+            layers.insert(inputs.start, Layer::of_file(file, digest));
+            inputs = inputs.start + 1..inputs.end + 1;
+        } else {
+            layers[inputs.start - 1].files.push(file);
+        }
+        let Some(floor) = self.end else {
+            layers.drain(inputs);
+            if self.kind == FileKind::Base {
+                correct_digest(layers);
+                manifest.dead_ranges.doubt_all();
+            }
+            let mut stored = files.with_files(manifest);
+            dead_ranges::update(&mut stored, &[], options.dead_range_records)?;
+            return Ok((stored, len));
+        };
+        for input in &mut layers[inputs] {
+            let begun = input.files.partition_point(|file| file.start <= floor);
+            input.files.drain(..begun.saturating_sub(1));
+            input.floor = floor.clone();
+        }
+        Ok((files.with_files(manifest), len))
     }
 }
 
-/// Completes a file and names it after its kind, mark and checksum.
-pub(crate) fn finish_file(
-    disk: &dyn Disk,
-    writer: RecordWriter,
-    dir: &Path,
-    kind: FileKind,
-    mark: u64,
-) -> Result<FileEntry, StateError> {
-    let temporary: PathBuf = writer.path().to_path_buf();
-    let (len, checksum) = writer.finish()?;
-    let kind = match kind {
-        FileKind::Base => "base",
-        FileKind::Delta => "delta",
-    };
-    let name = format!("{kind}-{mark:016x}-{checksum:032x}");
-    disk.rename(&temporary, &dir.join(&name))
-        .map_err(StateError::io("rename", &temporary))?;
-    Ok(FileEntry {
-        name,
-        len,
-        checksum,
-        mark,
-    })
+/// Compares the digest of a new base with the running sum. The files are the state, so they win. The
+/// other nodes then see a different digest, and replace this node's state if it is the wrong one.
+fn correct_digest(layers: &mut [Layer]) {
+    let sums = layers[0].files.iter().map(|file| file.digest);
+    let difference = sums
+        .fold(0, u128::wrapping_add)
+        .wrapping_sub(layers[0].digest);
+    if difference == 0 {
+        return;
+    }
+    tracing::error!(
+        mark = layers[0].mark,
+        "the state files do not have the expected digest; compare the nodes with `steadfast \
+         cluster digest`, and check this machine's memory"
+    );
+    for layer in layers {
+        layer.digest = layer.digest.wrapping_add(difference);
+    }
 }

@@ -1,23 +1,42 @@
-//! Decides which files to merge, by their sizes and by the room on the disk.
+//! Decides which layers to merge, by their sizes and by the room on the disk.
 //!
-//! A merge needs room for its whole result beside its inputs. While a new base has no room, merges of
-//! the newest deltas keep the number of files small.
+//! Small merges join the newest layers, about four of like size, so that reads ask few layers. Only
+//! a merge of all layers into a new base frees the space of deleted records.
 
-use super::manifest::{FileEntry, Manifest};
+use super::manifest::{Layer, Manifest};
 use super::options::StateOptions;
 use super::room::{Reserve, Room};
+use crate::format::Format;
+use std::ops::Range;
 
-/// Limits the deltas that a merge has open, unless [`StateOptions::merge_max_deltas`] is higher.
-const OPEN_DELTAS_MAX: usize = 64;
+/// A small merge rewrites at most this share of the state, so that backups and peers can keep most
+/// of their files between two new bases.
+const SMALL_MERGE_DIVISOR: u64 = 12;
+/// A merge writes about this many files for the whole state, as far as their size allows.
+const FILES_OF_STATE: u64 = 256;
+/// Files have at most this many times [`StateOptions::file_bytes`].
+const FILE_GROWTH_MAX: u64 = 32;
+/// Files grow further where the state would have more of them, because the manifest lists all.
+const FILES_MAX: u64 = 4_096;
 /// Limits the marks between two attempts of work that runs out of room.
 const PAUSE_MARKS_MAX: u64 = 64;
 
 /// A merge that has room.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct MergePlan {
-    /// The number of oldest files to leave out. With 0, the result is a new base.
-    pub(crate) skipped: usize,
+    /// The places of the layers in the manifest.
+    pub(crate) inputs: Range<usize>,
     pub(crate) reserve: Reserve,
+}
+
+/// What the planner must know besides the manifest.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct Situation {
+    /// The layers before this place belong to merges that are writing a file.
+    pub(crate) busy_layers: usize,
+    pub(crate) room: Room,
+    /// Whether a transfer keeps replaced files on disk, so that a merge frees nothing.
+    pub(crate) files_are_pinned: bool,
 }
 
 /// Plans merges, and remembers those that found no room.
@@ -27,9 +46,12 @@ pub(crate) struct MergePlanner {
     pub(crate) lacking_bytes: u64,
     /// The mark at which work last ran out of room.
     gave_up_at: Option<u64>,
-    /// A new base or index waits this many marks after that.
+    /// A new base waits this many marks after that.
     pause_marks: u64,
 }
+
+/// A merge that is due, with the bytes that it needs and the marks that it waits after a failure.
+type Candidate = (MergePlan, u64, u64);
 
 impl MergePlanner {
     /// Notes that work ran out of room. The pause doubles, because the estimate may stay wrong.
@@ -38,48 +60,27 @@ impl MergePlanner {
         self.pause_marks = (2 * self.pause_marks).clamp(1, PAUSE_MARKS_MAX);
     }
 
-    /// Returns whether work on the whole state must wait, because earlier work ran out of room.
-    pub(crate) fn pauses(&self, mark: u64) -> bool {
-        self.gave_up_at
-            .is_some_and(|at| mark < at + self.pause_marks)
-    }
-
-    /// Returns the merge that is due and has room.
+    /// Returns the merge to begin or to continue. It takes only layers after the busy ones.
     pub(crate) fn next(
         &mut self,
         manifest: &Manifest,
-        live_bytes: Option<u64>,
         options: &StateOptions,
-        room: Room,
+        situation: Situation,
     ) -> Option<MergePlan> {
-        let deltas = &manifest.deltas;
-        let open_max = OPEN_DELTAS_MAX.max(options.merge_max_deltas);
         let lacked = std::mem::take(&mut self.lacking_bytes) > 0;
-        let mut plan = None;
-        if let Some((bytes, reserve)) = due_base(manifest, live_bytes, options) {
-            let lacking = bytes.saturating_sub(room.beyond(reserve));
-            self.lacking_bytes = lacking.max(u64::from(self.pauses(manifest.mark)));
-            if self.lacking_bytes == 0 && deltas.len() <= open_max {
-                return Some(MergePlan {
-                    skipped: 0,
-                    reserve,
-                });
+        let mut chosen = None;
+        for (mut plan, bytes, pause) in self.candidates(manifest, options, situation.busy_layers) {
+            let continues = !manifest.layers[plan.inputs.start].floor.is_empty();
+            if continues && situation.files_are_pinned {
+                plan.reserve = Reserve::ToServe;
             }
-        }
-        if deltas.len() >= options.merge_max_deltas.max(4) && self.gave_up_at != Some(manifest.mark)
-        {
-            let due = &deltas[deltas.len() - count_small(deltas).min(open_max)..];
-            plan = [Reserve::ToServe, Reserve::ToRun]
-                .into_iter()
-                .find_map(|reserve| {
-                    let count = count_fitting(due, room.beyond(reserve));
-                    let skipped = manifest.files().count() - count;
-                    (count >= 2).then_some(MergePlan { skipped, reserve })
-                });
-            if plan.is_none() {
-                let lacking = bytes_of(due).saturating_sub(room.beyond(Reserve::ToRun));
-                self.lacking_bytes = self.lacking_bytes.max(lacking);
+            let pauses = self.gave_up_at.is_some_and(|at| manifest.mark < at + pause);
+            let lacking = bytes.saturating_sub(situation.room.beyond(plan.reserve));
+            if lacking == 0 && !pauses {
+                chosen = Some(plan);
+                break;
             }
+            self.lacking_bytes = self.lacking_bytes.max(lacking).max(1);
         }
         if self.lacking_bytes > 0 && !lacked {
             tracing::warn!(
@@ -88,96 +89,114 @@ impl MergePlanner {
                  free some space or enlarge the disk"
             );
         }
-        plan
+        chosen
+    }
+
+    /// Returns the merges that are due, the most urgent first.
+    fn candidates(
+        &self,
+        manifest: &Manifest,
+        options: &StateOptions,
+        busy: usize,
+    ) -> Vec<Candidate> {
+        let layers = &manifest.layers;
+        let unfinished = manifest.unfinished_merge();
+        let unfinished = unfinished.filter(|inputs| inputs.start >= busy);
+        let first_free = unfinished.as_ref().map_or(busy, |inputs| inputs.end);
+        let mut due = Vec::new();
+        let mut add = |inputs: Range<usize>, reserve, bytes: u64, pause| {
+            let bytes = bytes.min(bytes_in_pieces(manifest, &layers[inputs.clone()], options));
+            due.push((MergePlan { inputs, reserve }, bytes.max(1), pause));
+        };
+        if let Some((bytes, reserve)) = due_base(manifest, options).filter(|_| first_free == 0) {
+            add(0..layers.len(), reserve, bytes, self.pause_marks);
+        }
+        let reserve = match is_crowded(manifest, options) {
+            true => Reserve::ToRun,
+            false => Reserve::ToServe,
+        };
+        for (first, bytes) in due_small(manifest, options, first_free.max(1)) {
+            add(first..layers.len(), reserve, bytes, 1);
+        }
+        if let Some(inputs) = unfinished {
+            // Its end frees the space that it has taken.
+            let left = layers[inputs.clone()].iter().map(Layer::file_bytes).sum();
+            let bytes = file_bytes(manifest, options).min(left);
+            add(inputs, Reserve::ToRun, bytes, 1);
+        }
+        due
     }
 }
 
-fn bytes_of(files: &[FileEntry]) -> u64 {
-    files.iter().map(|file| file.len).sum()
+/// Returns whether reads must ask too many layers.
+pub(crate) fn is_crowded(manifest: &Manifest, options: &StateOptions) -> bool {
+    manifest.layers.len() > options.merge_max_deltas.max(4)
+}
+
+/// Returns the size at which a merge ends a file.
+pub(crate) fn file_bytes(manifest: &Manifest, options: &StateOptions) -> u64 {
+    let (all, least) = (manifest.file_bytes(), options.file_bytes.max(1));
+    match manifest.format {
+        Format::Three => u64::MAX,
+        Format::Four => (all / FILES_OF_STATE)
+            .clamp(least, least.saturating_mul(FILE_GROWTH_MAX))
+            .max(all / FILES_MAX),
+    }
+}
+
+/// Returns the most bytes that a merge holds twice: one file of each input, and the file it writes.
+fn bytes_in_pieces(manifest: &Manifest, inputs: &[Layer], options: &StateOptions) -> u64 {
+    let largest = |layer: &Layer| layer.files.iter().map(|file| file.entry.len).max();
+    let inputs = inputs.iter().filter_map(largest);
+    inputs.fold(file_bytes(manifest, options), u64::saturating_add)
 }
 
 /// Returns the expected bytes of a new base and the space that it must leave, if one is due.
-fn due_base(
-    manifest: &Manifest,
-    live_bytes: Option<u64>,
-    options: &StateOptions,
-) -> Option<(u64, Reserve)> {
-    let (base, deltas) = (
-        bytes_of(manifest.base.as_slice()),
-        bytes_of(&manifest.deltas),
-    );
-    let all = base + deltas;
-    // After a large deletion, the base has mostly deleted records, although the deltas are small.
-    let is_mostly_dead =
-        deltas > 0 && live_bytes.is_some_and(|live| all > 2 * live + options.merge_min_bytes);
-    let is_due = is_mostly_dead || deltas > (base / 2).max(options.merge_min_bytes);
-    // A file adds nine bytes to each record, which is about 3 % of a workflow's records.
-    let expected = live_bytes.map_or(all, |live| all.min(live + live / 16));
-    // Only a new base frees the space of deleted records, so a full disk must not prevent it.
-    let frees_much = expected <= all / 4 * 3;
-    let reserve = if frees_much {
-        Reserve::ToRun
-    } else {
-        Reserve::ToServe
+fn due_base(manifest: &Manifest, options: &StateOptions) -> Option<(u64, Reserve)> {
+    let [base, _, ..] = &manifest.layers[..] else {
+        return None;
     };
-    is_due.then_some((expected.max(1), reserve))
+    let (base, all, live) = (
+        base.file_bytes(),
+        manifest.file_bytes(),
+        manifest.live_bytes,
+    );
+    let records: u64 = manifest.layers.iter().map(Layer::record_bytes).sum();
+    let has_grown = all - base > (base / 2).max(options.merge_min_bytes);
+    let has_died = records.saturating_sub(live) > live / 4 + options.merge_min_bytes;
+    let has_old_files = manifest
+        .layer_files()
+        .any(|file| file.format < manifest.format);
+    let kept = u128::from(all) * u128::from(live + live / 16) / u128::from(records.max(1));
+    let expected = u64::try_from(kept).map_or(all, |kept| kept.min(all));
+    // Only a new base frees the space of deleted records, so a full disk must not prevent it.
+    let reserve = match expected <= all / 4 * 3 {
+        true => Reserve::ToRun,
+        false => Reserve::ToServe,
+    };
+    (has_grown || has_died || has_old_files).then_some((expected, reserve))
 }
 
-/// Counts the newest deltas up to a much larger one. So each byte is rewritten only a few times.
-fn count_small(deltas: &[FileEntry]) -> usize {
-    let (mut count, mut sum) = (0, 0);
-    for delta in deltas.iter().rev() {
-        if count > deltas.len() / 2 && delta.len > 2 * sum {
-            break;
-        }
-        sum += delta.len;
-        count += 1;
-    }
-    count
-}
-
-/// Counts the newest deltas that together have fewer than `bytes`.
-fn count_fitting(deltas: &[FileEntry], bytes: u64) -> usize {
-    let mut sum = 0;
-    let fitting = deltas.iter().rev().take_while(|delta| {
-        sum += delta.len;
-        sum < bytes
-    });
-    fitting.count()
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-    use crate::disk::Space;
-
-    #[test]
-    fn more_deltas_than_a_merge_may_open_are_merged_in_steps() {
-        let skipped = |count: usize| {
-            let delta = FileEntry {
-                name: String::new(),
-                len: 1 << 20,
-                checksum: 0,
-                mark: 0,
-            };
-            let manifest = Manifest {
-                deltas: vec![delta; count],
-                ..Manifest::default()
-            };
-            let room = Room::new(
-                Space {
-                    free: 1 << 40,
-                    total: 1 << 40,
-                },
-                0,
-            );
-            let options = StateOptions::new(<[u8]>::len);
-            MergePlanner::default()
-                .next(&manifest, None, &options, room)
-                .unwrap()
-                .skipped
+/// Returns the places from which the newest layers should be merged, the oldest first, each with the
+/// bytes of these layers.
+fn due_small(manifest: &Manifest, options: &StateOptions, first_free: usize) -> Vec<(usize, u64)> {
+    let is_crowded = is_crowded(manifest, options);
+    let most = (manifest.file_bytes() / SMALL_MERGE_DIVISOR).max(options.merge_min_bytes);
+    // Tiny layers count as equal, so that an idle cluster has few.
+    let least = options.merge_min_bytes / 64;
+    let (mut due, mut bytes, mut newer) = (Vec::new(), 0, 0);
+    for (at, layer) in manifest.layers.iter().enumerate().skip(first_free).rev() {
+        let size = layer.file_bytes().max(least);
+        bytes += layer.file_bytes();
+        let is_due = match is_crowded {
+            true => size <= 2 * newer || at + 2 == manifest.layers.len(),
+            false => 5 * size <= 2 * newer && bytes <= most,
         };
-        assert_eq!(skipped(OPEN_DELTAS_MAX), 0);
-        assert_eq!(skipped(OPEN_DELTAS_MAX + 1), 1);
+        if is_due {
+            due.push((at, bytes));
+        }
+        newer += size;
     }
+    due.reverse();
+    due
 }

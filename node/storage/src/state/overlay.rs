@@ -1,17 +1,17 @@
 //! The part of the state that is in memory: the active overlay, and frozen overlays that are being
 //! written to disk.
 
-use super::fault::{IndexError, StateError, StateFault};
+use super::fault::{StateError, StateFault};
 use super::gaps::{Gaps, Learned};
-use super::packed::Packed;
 use super::record::{Key, MAX_KEY_BYTES, Record};
-use super::undo::UndoNode;
-use super::view::View;
+use super::stored::Stored;
+use super::table::Reading;
+use super::table_cursor::Scan;
 use crate::Position;
+use crate::format::Format;
 use bytes::Bytes;
 use imbl::OrdMap;
-use std::collections::VecDeque;
-use std::ops::Bound;
+use std::path::Path;
 use std::sync::Arc;
 
 /// Records by key. `None` stands for a deleted record.
@@ -23,19 +23,21 @@ pub(crate) type Residents<R> = OrdMap<Key, Arc<R>>;
 /// Approximate memory of an overlay's entry, in addition to its key and record.
 const ENTRY_BYTES: usize = 96;
 
-/// The changes between two marks. The keeper writes them to a delta file and to the index.
+/// The changes between two marks. The keeper writes them to a delta file.
 #[derive(Debug)]
 pub(crate) struct Frozen<R> {
     pub(crate) mark: u64,
     pub(crate) position: Position,
     pub(crate) meta: Bytes,
+    /// The format that the owner allowed at the mark.
+    pub(crate) format: Format,
     pub(crate) records: Overlay<R>,
     pub(crate) bytes: usize,
 }
 
 /// All parts of a view. Protected by a lock that is held only briefly.
 #[derive(Debug)]
-pub(crate) struct Layers<R> {
+pub(crate) struct Current<R> {
     pub(crate) active: Overlay<R>,
     pub(crate) active_bytes: usize,
     pub(crate) residents: Residents<R>,
@@ -47,11 +49,8 @@ pub(crate) struct Layers<R> {
     pub(crate) merges: u64,
     /// Newest first.
     pub(crate) frozen: Arc<[Arc<Frozen<R>>]>,
-    /// Undo nodes of the frozen overlays whose changes are not being written to the index yet,
-    /// oldest first.
-    pub(crate) frozen_undo: VecDeque<Arc<UndoNode>>,
-    pub(crate) undo: Arc<UndoNode>,
-    pub(crate) packed: Arc<Packed>,
+    /// The state at the mark before the oldest frozen overlay.
+    pub(crate) stored: Arc<Stored>,
     pub(crate) applied: Option<Position>,
     pub(crate) meta: Bytes,
     /// Number of the newest mark.
@@ -60,31 +59,27 @@ pub(crate) struct Layers<R> {
     pub(crate) generation: u64,
 }
 
-impl<R: Record> Layers<R> {
-    /// Creates the layers for a state that is completely on disk.
+impl<R: Record> Current<R> {
+    /// Begins with a state that is completely on disk, in `dir`.
     pub(crate) fn on_disk(
-        packed: Arc<Packed>,
-        manifest: &super::manifest::Manifest,
+        stored: Arc<Stored>,
+        dir: &Path,
         generation: u64,
     ) -> Result<Self, StateError> {
-        let mut layers = Self {
+        Ok(Self {
             active: OrdMap::new(),
             active_bytes: 0,
-            residents: OrdMap::new(),
+            residents: read_residents(&stored, dir)?,
             gaps: Gaps::default(),
             learned: Arc::default(),
             merges: 0,
             frozen: Arc::new([]),
-            frozen_undo: VecDeque::new(),
-            undo: Arc::default(),
-            packed,
-            applied: manifest.position,
-            meta: manifest.meta.clone(),
-            mark: manifest.mark,
+            applied: stored.manifest.position,
+            meta: stored.manifest.meta.clone(),
+            mark: stored.manifest.mark,
+            stored,
             generation,
-        };
-        layers.residents = read_residents(&View::of(&layers))?;
-        Ok(layers)
+        })
     }
 
     pub(crate) fn merge(&mut self, changes: Vec<(Key, Option<Arc<R>>)>, applied: Position) {
@@ -100,7 +95,7 @@ impl<R: Record> Layers<R> {
                 Some(_) => self.gaps.put(&key),
                 None => self.gaps.delete(&key),
             }
-            assert!(key.len() <= MAX_KEY_BYTES, "a key fits in an index record");
+            assert!(key.len() <= MAX_KEY_BYTES, "a key has a limit");
             self.active_bytes += entry_bytes(&key, value.as_deref());
             if is_resident::<R>(&key) {
                 match &value {
@@ -117,7 +112,7 @@ impl<R: Record> Layers<R> {
     }
 
     /// Freezes the active overlay. Returns false when nothing was ever applied.
-    pub(crate) fn freeze(&mut self, meta: Bytes) -> bool {
+    pub(crate) fn freeze(&mut self, meta: Bytes, format: Format) -> bool {
         let Some(position) = self.applied else {
             return false;
         };
@@ -127,25 +122,21 @@ impl<R: Record> Layers<R> {
             mark: self.mark,
             position,
             meta: self.meta.clone(),
+            format,
             records: std::mem::take(&mut self.active),
             bytes: std::mem::take(&mut self.active_bytes),
         };
         self.frozen = std::iter::once(Arc::new(frozen))
             .chain(self.frozen.iter().cloned())
             .collect();
-        let next = self.undo.next_node();
-        self.frozen_undo
-            .push_back(std::mem::replace(&mut self.undo, next));
         true
     }
 
-    /// Drops the oldest frozen overlay, whose changes are now in the index.
-    pub(crate) fn drop_oldest_frozen(&mut self, mark: u64) {
-        let oldest = self
-            .frozen
-            .last()
-            .expect("an overlay that was fed is frozen");
-        assert_eq!(oldest.mark, mark, "overlays are fed in order");
+    /// Replaces the oldest frozen overlay by the files that have its changes.
+    pub(crate) fn drop_oldest_frozen(&mut self, stored: Arc<Stored>) {
+        let oldest = self.frozen.last().map(|frozen| frozen.mark);
+        assert_eq!(oldest, Some(stored.manifest.mark), "marks end in order");
+        self.stored = stored;
         self.frozen = self.frozen[..self.frozen.len() - 1]
             .iter()
             .cloned()
@@ -163,17 +154,28 @@ pub(crate) fn is_resident<R: Record>(key: &[u8]) -> bool {
     R::resident_keys().contains(&key)
 }
 
-fn read_residents<R: Record>(view: &View<R>) -> Result<Residents<R>, StateError> {
+pub(crate) fn decode<R: Record>(key: &[u8], value: &[u8]) -> Result<Arc<R>, StateFault> {
+    R::decode(value)
+        .map(Arc::new)
+        .map_err(|source| StateFault::Undecodable {
+            key: key.to_vec(),
+            source,
+        })
+}
+
+fn read_residents<R: Record>(stored: &Stored, dir: &Path) -> Result<Residents<R>, StateError> {
     let keys = R::resident_keys();
-    let (from, to) = (Bound::Included(keys.start), Bound::Excluded(keys.end));
-    let found = view.scan(from, to, usize::MAX, false);
-    let found = found.map_err(|fault| match fault {
-        StateFault::Index(error) => StateError::Index(error),
-        StateFault::Undecodable { .. } | StateFault::ViewExpired => {
-            StateError::Index(IndexError::Damaged(fault.to_string()))
+    let mut records = stored.scan(Scan::new(keys.start, Some(keys.end), Reading::Once))?;
+    let mut residents = OrdMap::new();
+    while let Some((cursor, (key, _))) = records.cursor().zip(records.record()) {
+        if let Some(value) = cursor.read_value()? {
+            let damaged = |fault: StateFault| StateError::damaged(dir, fault.to_string());
+            let record = decode(key, &value).map_err(damaged)?;
+            residents.insert(Key::copy_from_slice(key), record);
         }
-    })?;
-    Ok(found.into_iter().collect())
+        stored.advance(&mut records)?;
+    }
+    Ok(residents)
 }
 
 fn entry_bytes<R: Record>(key: &Key, value: Option<&R>) -> usize {

@@ -7,10 +7,7 @@ use std::ops::Range;
 /// An encoded key of at most [`MAX_KEY_BYTES`]. Keys are ordered by their bytes.
 pub type Key = Bytes;
 
-/// A put (`Some`) or a delete (`None`) of a key.
-pub(crate) type RawChange = (Key, Option<Bytes>);
-
-/// Limits the bytes of a key. A key and a part of its value must fit into an index record.
+/// Limits the bytes of a key, because index pages and the manifest hold keys.
 pub const MAX_KEY_BYTES: usize = 8 * 1024;
 
 /// Limits the bytes of an encoded value. The engine refuses a mutation that would write a larger one.
@@ -45,3 +42,14 @@ pub trait Record: Send + Sync + Debug + Sized + 'static {
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("{0}")]
 pub struct DecodeError(pub String);
+
+/// Returns the smallest key after this one.
+pub(crate) fn key_after(key: &[u8]) -> Vec<u8> {
+    [key, &[0]].concat()
+}
+
+/// Returns the smallest key after all keys with this prefix, if there is one.
+pub(crate) fn prefix_end(prefix: &[u8]) -> Option<Vec<u8>> {
+    let last = prefix.iter().rposition(|byte| *byte < u8::MAX)?;
+    Some([&prefix[..last], &[prefix[last] + 1]].concat())
+}

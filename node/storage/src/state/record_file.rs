@@ -1,42 +1,39 @@
-//! Base and delta files: sorted records with checksums.
+//! State files of format 3, which the programs of all releases read. They have no index, so this
+//! program builds one in memory.
 //!
 //! Layout: a header, blocks and a footer. The header has 64 bytes: magic, kind, mark, position,
-//! crc32. A block has its length, a crc32 and records (key length, key, tag, value length, value).
-//! The footer has a length of `u32::MAX`, the number of records, the xxh3-128 of all bytes before
-//! the footer, and a crc32. The manifest has the checksum of the whole file. All numbers are
+//! crc32. A block has its length, a crc32 and its records. The footer has a length of `u32::MAX`,
+//! the number of records, the xxh3-128 of all bytes before the footer, and a crc32. All numbers are
 //! little-endian.
 
+use super::block::{Block, Value};
 use super::fault::StateError;
-use super::record::{Key, MAX_KEY_BYTES, MAX_VALUE_BYTES, RawChange};
+use super::manifest::FileEntry;
+use super::options::StateOptions;
+use super::page::{Handle, MAX_PAGE_BYTES, PageSink, read_exact};
+use super::table::{MEMORY_OFFSET, MemoryPages};
+use super::table_index::IndexBuilder;
 use crate::Position;
-use crate::disk::{Disk, DiskFile};
-use bytes::{Buf, Bytes};
-use std::path::{Path, PathBuf};
-use std::sync::Arc;
-use steadfast_planted::{Bug, planted};
+use crate::disk::DiskFile;
+use bytes::{Buf, BufMut};
+use std::path::Path;
 use xxhash_rust::xxh3::Xxh3;
 
 const MAGIC: &[u8; 8] = b"SFSTATE1";
 const HEADER_BYTES: usize = 64;
 const FOOTER_BYTES: usize = 32;
-const FOOTER_MARK: u32 = u32::MAX;
-const BLOCK_BYTES: usize = 64 * 1024;
-/// A block ends with the record that fills it, so this is its greatest length.
-const MAX_BLOCK_BYTES: usize = BLOCK_BYTES + MAX_KEY_BYTES + MAX_VALUE_BYTES + 16;
-const VERIFY_BYTES: usize = 1024 * 1024;
-const PUT: u8 = 1;
-const TOMBSTONE: u8 = 0;
+const FRAME_BYTES: usize = 8;
 
 /// The contents of a file.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum FileKind {
-    /// The whole state at a mark.
+    /// Records of the whole state at a mark.
     Base,
-    /// The changes since the previous mark or, in a merged file, since an earlier mark.
+    /// Changes since an earlier mark.
     Delta,
 }
 
-/// The first bytes of a file.
+/// Describes a new file.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct FileHeader {
     pub(crate) kind: FileKind,
@@ -45,7 +42,7 @@ pub(crate) struct FileHeader {
 }
 
 impl FileHeader {
-    pub(super) fn encode(&self) -> Vec<u8> {
+    pub(crate) fn encode(&self) -> Vec<u8> {
         let mut bytes = Vec::with_capacity(HEADER_BYTES);
         bytes.extend_from_slice(MAGIC);
         bytes.push(match self.kind {
@@ -66,365 +63,93 @@ impl FileHeader {
         bytes.extend_from_slice(&crc.to_le_bytes());
         bytes
     }
-
-    fn decode(mut bytes: &[u8]) -> Option<Self> {
-        if bytes.len() != HEADER_BYTES || !bytes.starts_with(MAGIC) {
-            return None;
-        }
-        let crc = crc32fast::hash(&bytes[..HEADER_BYTES - 4]);
-        if (&bytes[HEADER_BYTES - 4..]).get_u32_le() != crc {
-            return None;
-        }
-        let kind = match bytes[8] {
-            1 => FileKind::Base,
-            2 => FileKind::Delta,
-            _ => return None,
-        };
-        bytes.advance(16);
-        let mark = bytes.get_u64_le();
-        let (term, leader, index) = (bytes.get_u64_le(), bytes.get_u64_le(), bytes.get_u64_le());
-        Some(Self {
-            kind,
-            mark,
-            position: Position {
-                term,
-                leader,
-                index,
-            },
-        })
-    }
 }
 
-/// Writes a file from start to end. Records must be in key order.
-pub(crate) struct RecordWriter {
-    file: Arc<dyn DiskFile>,
-    path: PathBuf,
+/// Adds a block after its length and checksum.
+pub(crate) fn add_block(sink: &mut PageSink, block: &[u8]) -> Handle {
+    let handle = Handle::of_plain(sink.end() + FRAME_BYTES as u64, block);
+    sink.buffer.put_u32_le(handle.len);
+    sink.buffer.put_u32_le(handle.crc);
+    sink.buffer.put_slice(block);
+    handle
+}
+
+pub(crate) fn footer(records: u64, hash_before: u128) -> Vec<u8> {
+    let mut bytes = u32::MAX.to_le_bytes().to_vec();
+    bytes.put_u64_le(records);
+    bytes.put_u128_le(hash_before);
+    bytes.put_u32_le(crc32fast::hash(&bytes));
+    bytes
+}
+
+/// Reads and checks a whole file in limited memory. Returns its index and the bytes of its records.
+pub(crate) fn build_index(
+    file: &dyn DiskFile,
+    path: &Path,
+    entry: &FileEntry,
+    options: &StateOptions,
+) -> Result<(MemoryPages, u64), StateError> {
+    let damaged = |what: &str| StateError::damaged(path, what);
+    let mut reader = Reader {
+        file,
+        path,
+        offset: 0,
+        end: entry.len,
+        hasher: Xxh3::new(),
+    };
+    if !reader.take(HEADER_BYTES)?.starts_with(MAGIC) {
+        return Err(damaged("its header is wrong"));
+    }
+    let (mut index, mut sink) = (IndexBuilder::new(options), PageSink::new(MEMORY_OFFSET));
+    let (mut last_key, mut record_bytes): (Option<Vec<u8>>, u64) = (None, 0);
+    while entry.len - reader.offset > FOOTER_BYTES as u64 {
+        let length = reader.take(FRAME_BYTES)?.as_slice().get_u32_le() as usize;
+        if !(1..=MAX_PAGE_BYTES).contains(&length) {
+            return Err(damaged("a block is empty or too long"));
+        }
+        let (offset, bytes) = (reader.offset, reader.take(length)?);
+        let handle = Handle::of_plain(offset, &bytes);
+        let block = Block::decode(bytes.into()).map_err(damaged)?;
+        let before = last_key.replace(block.key(block.len() - 1).to_vec());
+        if before.is_some_and(|before| &before[..] >= block.key(0)) {
+            return Err(damaged("its keys do not ascend"));
+        }
+        for at in 0..block.len() {
+            let (key, value) = (block.key(at), block.value(at));
+            if let Value::Large { .. } = value {
+                return Err(damaged("a record has an unknown tag"));
+            }
+            record_bytes += value.record_bytes(key);
+            index.add_record(key, value);
+        }
+        index.add_block(&mut sink, block.key(0), handle);
+    }
+    // This checksum covers those of the header, the blocks and the footer.
+    reader.take(FOOTER_BYTES)?;
+    if reader.hasher.digest128() != entry.checksum {
+        return Err(damaged("its checksum is wrong"));
+    }
+    Ok((MemoryPages::of(index, sink), record_bytes))
+}
+
+/// Reads a file from start to end, and hashes it.
+struct Reader<'a> {
+    file: &'a dyn DiskFile,
+    path: &'a Path,
     offset: u64,
-    buffer: Vec<u8>,
-    block_start: usize,
-    count: u64,
-    last_key: Option<Key>,
+    end: u64,
     hasher: Xxh3,
 }
 
-impl RecordWriter {
-    /// Creates a file. Replaces a file that a crash has left at this path.
-    pub(crate) fn create(
-        disk: &dyn Disk,
-        path: PathBuf,
-        header: &FileHeader,
-    ) -> Result<Self, StateError> {
-        if disk
-            .exists(&path)
-            .map_err(StateError::io("look for", &path))?
-        {
-            disk.remove(&path)
-                .map_err(StateError::io("remove", &path))?;
-        }
-        let file = disk
-            .create(&path)
-            .map_err(StateError::io("create", &path))?;
-        let mut writer = Self {
-            file,
-            path,
-            offset: 0,
-            buffer: header.encode(),
-            block_start: 0,
-            count: 0,
-            last_key: None,
-            hasher: Xxh3::new(),
-        };
-        writer.begin_block();
-        Ok(writer)
-    }
-
-    fn begin_block(&mut self) {
-        self.block_start = self.buffer.len();
-        self.buffer.extend_from_slice(&[0; 8]);
-    }
-
-    pub(crate) fn push(&mut self, key: &Key, value: Option<&[u8]>) -> Result<(), StateError> {
-        assert!(
-            self.last_key.as_ref().is_none_or(|last| last < key),
-            "records of a file are sorted"
-        );
-        assert!(key.len() <= MAX_KEY_BYTES, "a key fits in an index record");
-        assert!(
-            value.is_none_or(|value| value.len() <= MAX_VALUE_BYTES),
-            "a value fits in a mutation"
-        );
-        self.buffer
-            .extend_from_slice(&word(key.len()).to_le_bytes());
-        self.buffer.extend_from_slice(key);
-        match value {
-            Some(value) => {
-                self.buffer.push(PUT);
-                self.buffer
-                    .extend_from_slice(&word(value.len()).to_le_bytes());
-                self.buffer.extend_from_slice(value);
-            }
-            None => self.buffer.push(TOMBSTONE),
-        }
-        self.count += 1;
-        self.last_key = Some(key.clone());
-        if self.buffer.len() - self.block_start - 8 >= BLOCK_BYTES {
-            self.end_block()?;
-            self.begin_block();
-        }
-        Ok(())
-    }
-
-    fn end_block(&mut self) -> Result<(), StateError> {
-        let payload = self.block_start + 8;
-        if self.buffer.len() == payload {
-            self.buffer.truncate(self.block_start);
-        } else {
-            let crc = crc32fast::hash(&self.buffer[payload..]);
-            let length = word(self.buffer.len() - payload);
-            self.buffer[self.block_start..self.block_start + 4]
-                .copy_from_slice(&length.to_le_bytes());
-            self.buffer[self.block_start + 4..payload].copy_from_slice(&crc.to_le_bytes());
-        }
-        self.write_buffer()
-    }
-
-    fn write_buffer(&mut self) -> Result<(), StateError> {
-        self.file
-            .write_at(self.offset, &self.buffer)
-            .map_err(StateError::io("write", &self.path))?;
-        self.hasher.update(&self.buffer);
-        self.offset += self.buffer.len() as u64;
-        self.buffer.clear();
-        Ok(())
-    }
-
-    /// Completes and syncs the file. Returns its length and the checksum of all its bytes.
-    pub(crate) fn finish(mut self) -> Result<(u64, u128), StateError> {
-        self.end_block()?;
-        self.buffer.extend_from_slice(&FOOTER_MARK.to_le_bytes());
-        self.buffer.extend_from_slice(&self.count.to_le_bytes());
-        self.buffer
-            .extend_from_slice(&self.hasher.digest128().to_le_bytes());
-        let crc = crc32fast::hash(&self.buffer);
-        self.buffer.extend_from_slice(&crc.to_le_bytes());
-        self.write_buffer()?;
-        if !planted(Bug::DeltaNotSynced) {
-            self.file
-                .sync_data()
-                .map_err(StateError::io("fsync", &self.path))?;
-        }
-        Ok((self.offset, self.hasher.digest128()))
-    }
-
-    pub(crate) fn path(&self) -> &Path {
-        &self.path
-    }
-}
-
-fn word(length: usize) -> u32 {
-    u32::try_from(length).expect("keys and values are bounded far below 4 GiB")
-}
-
-impl std::fmt::Debug for RecordWriter {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.debug_struct("RecordWriter")
-            .field("path", &self.path)
-            .field("count", &self.count)
-            .finish_non_exhaustive()
-    }
-}
-
-/// Reads a file from start to end in limited memory, with a look-ahead of one record.
-#[derive(Debug)]
-pub(crate) struct RecordReader {
-    file: Arc<dyn DiskFile>,
-    path: PathBuf,
-    header: FileHeader,
-    offset: u64,
-    end: u64,
-    block: Bytes,
-    count: u64,
-    last_key: Option<Key>,
-    peeked: Option<RawChange>,
-    read: u64,
-}
-
-impl RecordReader {
-    pub(crate) fn open(disk: &dyn Disk, path: &Path) -> Result<Self, StateError> {
-        let file = disk.open(path).map_err(StateError::io("open", path))?;
-        let len = file.len().map_err(StateError::io("measure", path))?;
-        if len < (HEADER_BYTES + FOOTER_BYTES) as u64 {
-            return Err(StateError::damaged(path, "it is too short"));
-        }
-        let mut reader = Self {
-            file,
-            path: path.to_path_buf(),
-            header: FileHeader {
-                kind: FileKind::Base,
-                mark: 0,
-                position: Position::default(),
-            },
-            offset: 0,
-            end: len,
-            block: Bytes::new(),
-            count: 0,
-            last_key: None,
-            peeked: None,
-            read: 0,
-        };
-        let header = reader.bytes(HEADER_BYTES)?;
-        reader.header = FileHeader::decode(&header)
-            .ok_or_else(|| StateError::damaged(path, "its header is wrong"))?;
-        Ok(reader)
-    }
-
-    pub(crate) fn header(&self) -> &FileHeader {
-        &self.header
-    }
-
-    /// Returns the bytes of all records returned so far.
-    pub(crate) fn read_bytes(&self) -> u64 {
-        self.read
-    }
-
-    /// Returns the next record without removing it from the stream.
-    pub(crate) fn peek(&mut self) -> Result<Option<&RawChange>, StateError> {
-        if self.peeked.is_none() {
-            self.peeked = self.read_next()?;
-        }
-        Ok(self.peeked.as_ref())
-    }
-
-    pub(crate) fn next(&mut self) -> Result<Option<RawChange>, StateError> {
-        match self.peeked.take() {
-            Some(change) => Ok(Some(change)),
-            None => self.read_next(),
-        }
-    }
-
-    fn read_next(&mut self) -> Result<Option<RawChange>, StateError> {
-        while self.block.is_empty() {
-            if !self.read_block()? {
-                return Ok(None);
-            }
-        }
-        let key_len = self.need(4)?.get_u32_le() as usize;
-        let key = self.need(key_len)?;
-        let value = match self.need(1)?.get_u8() {
-            TOMBSTONE => None,
-            PUT => {
-                let length = self.need(4)?.get_u32_le() as usize;
-                Some(self.need(length)?)
-            }
-            _ => return Err(self.damaged("a record has an unknown tag")),
-        };
-        if key.len() > MAX_KEY_BYTES
-            || value
-                .as_ref()
-                .is_some_and(|value| value.len() > MAX_VALUE_BYTES)
-        {
-            return Err(self.damaged("a record is too long"));
-        }
-        if self
-            .last_key
-            .replace(key.clone())
-            .is_some_and(|last| last >= key)
-        {
-            return Err(self.damaged("its keys do not ascend"));
-        }
-        self.count += 1;
-        self.read += (key.len() + value.as_ref().map_or(0, Bytes::len)) as u64;
-        Ok(Some((key, value)))
-    }
-
-    /// Reads the next block. Returns false at the footer.
-    fn read_block(&mut self) -> Result<bool, StateError> {
-        if self.offset == self.end {
-            return Ok(false);
-        }
-        let mut header = self.bytes(8)?;
-        let length = header.get_u32_le();
-        if length == FOOTER_MARK {
-            let mut footer = FOOTER_MARK.to_le_bytes().to_vec();
-            footer.extend_from_slice(&header);
-            footer.extend_from_slice(&self.bytes(FOOTER_BYTES - 8)?);
-            let count = (&footer[4..12]).get_u64_le();
-            let crc = (&footer[FOOTER_BYTES - 4..]).get_u32_le();
-            if crc32fast::hash(&footer[..FOOTER_BYTES - 4]) != crc
-                || count != self.count
-                || self.offset != self.end
-            {
-                return Err(self.damaged("its footer is wrong"));
-            }
-            return Ok(false);
-        }
-        let crc = header.get_u32_le();
-        if length as usize > MAX_BLOCK_BYTES {
-            return Err(self.damaged("a block is too long"));
-        }
-        let block = self.bytes(length as usize)?;
-        if crc32fast::hash(&block) != crc {
-            return Err(self.damaged("a block's checksum is wrong"));
-        }
-        self.block = block;
-        Ok(true)
-    }
-
-    fn bytes(&mut self, count: usize) -> Result<Bytes, StateError> {
+impl Reader<'_> {
+    fn take(&mut self, count: usize) -> Result<Vec<u8>, StateError> {
         if self.end - self.offset < count as u64 {
-            return Err(self.damaged("it is cut"));
+            return Err(StateError::damaged(self.path, "it is cut"));
         }
-        let mut buffer = vec![0; count];
-        read_exact(&*self.file, &self.path, self.offset, &mut buffer)?;
+        let mut bytes = vec![0; count];
+        read_exact(self.file, self.path, self.offset, &mut bytes)?;
         self.offset += count as u64;
-        Ok(Bytes::from(buffer))
+        self.hasher.update(&bytes);
+        Ok(bytes)
     }
-
-    fn need(&mut self, count: usize) -> Result<Bytes, StateError> {
-        if self.block.len() < count {
-            return Err(self.damaged("a record is cut"));
-        }
-        Ok(self.block.split_to(count))
-    }
-
-    fn damaged(&self, what: &str) -> StateError {
-        StateError::damaged(&self.path, what)
-    }
-}
-
-/// Fills the buffer from the file. Fails when the file is too short.
-pub(crate) fn read_exact(
-    file: &dyn DiskFile,
-    path: &Path,
-    mut offset: u64,
-    mut buffer: &mut [u8],
-) -> Result<(), StateError> {
-    while !buffer.is_empty() {
-        let count = file
-            .read_at(offset, buffer)
-            .map_err(StateError::io("read", path))?;
-        if count == 0 {
-            return Err(StateError::damaged(path, "it is cut"));
-        }
-        offset += count as u64;
-        buffer = &mut buffer[count..];
-    }
-    Ok(())
-}
-
-/// Returns the length and the checksum of a file. Reads the file in limited memory.
-pub(crate) fn measure(disk: &dyn Disk, path: &Path) -> Result<(u64, u128), StateError> {
-    let file = disk.open(path).map_err(StateError::io("open", path))?;
-    let len = file.len().map_err(StateError::io("measure", path))?;
-    let mut hasher = Xxh3::new();
-    let mut buffer = vec![0; VERIFY_BYTES];
-    let mut offset = 0;
-    while offset < len {
-        let count =
-            usize::try_from((len - offset).min(VERIFY_BYTES as u64)).unwrap_or(VERIFY_BYTES);
-        read_exact(&*file, path, offset, &mut buffer[..count])?;
-        hasher.update(&buffer[..count]);
-        offset += count as u64;
-    }
-    Ok((len, hasher.digest128()))
 }

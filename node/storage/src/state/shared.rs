@@ -1,15 +1,17 @@
 //! The data that the store's handles and its keeper share.
 
 use super::digest::MarkDigest;
-use super::feed::FeedCounters;
 use super::files::Files;
-use super::index::IndexFactory;
+use super::fronts::Fronts;
+use super::index::{IndexChange, IndexFactory};
+use super::manifest::Manifest;
 use super::options::StateOptions;
-use super::overlay::Layers;
-use super::packed::Packed;
+use super::overlay::Current;
 use super::staging::Leftovers;
+use super::stored::Stored;
 use crate::Position;
 use crate::disk::Disk;
+use crate::format::Format;
 use parking_lot::{Condvar, Mutex, MutexGuard};
 use std::collections::VecDeque;
 use std::path::PathBuf;
@@ -29,7 +31,7 @@ pub struct Durable {
     pub mark: u64,
 }
 
-/// Counters of the state's memory and disk use. All but the first six count from opening.
+/// Counters of the state's memory and disk use. All but the first ten count from opening.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct StateCounters {
     /// Records in the active overlay.
@@ -40,11 +42,25 @@ pub struct StateCounters {
     pub dead_passed: u64,
     /// Frozen overlays.
     pub frozen: u64,
-    /// Delta files in addition to the base file.
+    /// Layers above the base.
     pub deltas: u64,
+    /// Files in the manifest.
+    pub files: u64,
+    /// Bytes of these files.
+    pub file_bytes: u64,
+    /// Bytes of the live records in these files, before compression.
+    pub live_bytes: u64,
+    /// Bytes of the pages in memory.
+    pub cache_bytes: u64,
     /// Bytes that the disk lacks for a merge that is due, or 0.
     pub merge_lacking_bytes: u64,
-    /// Puts to the index, including its own metadata.
+    /// Pages that views and deltas have read from disk.
+    pub pages_read: u64,
+    /// Bytes of these pages.
+    pub page_bytes_read: u64,
+    /// Reads that the index has answered.
+    pub index_scans: u64,
+    /// Puts to the index.
     pub index_puts: u64,
     /// Deletes from the index.
     pub index_deletes: u64,
@@ -55,7 +71,7 @@ pub struct StateCounters {
     pub deltas_written: u64,
     /// Bytes of delta files written.
     pub delta_bytes: u64,
-    /// Files created by merging others.
+    /// Finished merges.
     pub merges: u64,
     /// Bytes of merged files.
     pub merge_bytes: u64,
@@ -75,26 +91,32 @@ pub(crate) struct Counts {
 }
 
 impl Counts {
-    pub(crate) fn add_feed(&self, fed: FeedCounters) {
-        self.index_puts.fetch_add(fed.puts, Ordering::Relaxed);
-        self.index_deletes.fetch_add(fed.deletes, Ordering::Relaxed);
-        self.index_batches.fetch_add(fed.batches, Ordering::Relaxed);
-        self.index_bytes.fetch_add(fed.bytes, Ordering::Relaxed);
+    pub(crate) fn add_index_batch(&self, changes: &[IndexChange]) {
+        let puts = changes
+            .iter()
+            .filter_map(|(key, value)| Some((key.len() + value.as_ref()?.len()) as u64));
+        let (count, bytes) = (puts.clone().count() as u64, puts.sum());
+        self.index_puts.fetch_add(count, Ordering::Relaxed);
+        let deletes = changes.len() as u64 - count;
+        self.index_deletes.fetch_add(deletes, Ordering::Relaxed);
+        self.index_batches.fetch_add(1, Ordering::Relaxed);
+        self.index_bytes.fetch_add(bytes, Ordering::Relaxed);
     }
 }
 
-/// Lock order: `files`, then `layers`, then the rest.
+/// Lock order: `files`, then `current`, then the rest. Only a holder of `files` replaces the durable
+/// state.
 #[derive(Debug)]
 pub(crate) struct Shared<R> {
     pub(crate) disk: Arc<dyn Disk>,
     pub(crate) factory: Arc<dyn IndexFactory>,
     pub(crate) dir: PathBuf,
     pub(crate) options: StateOptions,
-    pub(crate) layers: Mutex<Layers<R>>,
+    pub(crate) current: Mutex<Current<R>>,
     pub(crate) files: Mutex<Files>,
-    /// Indexes that others have replaced, each with its directory. They are kept until no view uses
-    /// them.
-    pub(crate) replaced: Mutex<Vec<(Arc<Packed>, PathBuf)>>,
+    pub(crate) fronts: Arc<Fronts>,
+    /// The format that the owner allows for the next marks.
+    pub(crate) format: Mutex<Format>,
     /// The time at which the last mark was applied. `None` until the first mark after opening.
     pub(crate) marked_at: Mutex<Option<Instant>>,
     pub(crate) digests: Mutex<VecDeque<MarkDigest>>,
@@ -102,32 +124,53 @@ pub(crate) struct Shared<R> {
     pub(crate) durable: watch::Sender<Durable>,
     /// Number of frozen overlays.
     pub(crate) frozen: watch::Sender<usize>,
-    /// Signalled under the `layers` lock when an overlay was dropped or the keeper stops.
+    /// Signalled under the `current` lock when an overlay was dropped or the keeper stops.
     pub(crate) room: Condvar,
     pub(crate) stopping: AtomicBool,
     pub(crate) leftovers: Mutex<Leftovers>,
-    pub(crate) wake: Wake,
+    pub(crate) wake: Arc<Wake>,
     pub(crate) counts: Counts,
 }
 
 impl<R> Shared<R> {
-    pub(crate) fn layers(&self) -> MutexGuard<'_, Layers<R>> {
-        self.layers.lock()
+    pub(crate) fn current(&self) -> MutexGuard<'_, Current<R>> {
+        self.current.lock()
+    }
+
+    pub(crate) fn stored(&self) -> Arc<Stored> {
+        self.current().stored.clone()
+    }
+
+    /// Returns the durable manifest, unless an install has ended this generation.
+    pub(crate) fn manifest_of(&self, generation: u64) -> Option<Manifest> {
+        let current = self.current();
+        let stored = (current.generation == generation).then(|| current.stored.clone());
+        drop(current);
+        stored.map(|stored| stored.manifest.clone())
     }
 
     pub(crate) fn files(&self) -> MutexGuard<'_, Files> {
         self.files.lock()
     }
 
-    pub(crate) fn replaced(&self) -> MutexGuard<'_, Vec<(Arc<Packed>, PathBuf)>> {
-        self.replaced.lock()
-    }
-
     pub(crate) fn digests(&self) -> MutexGuard<'_, VecDeque<MarkDigest>> {
         self.digests.lock()
     }
 
-    pub(crate) fn add_digest(&self, digest: MarkDigest) {
+    /// Publishes the mark and the digest of a manifest that has become durable.
+    pub(crate) fn announce(&self, manifest: &Manifest) {
+        let Manifest { mark, position, .. } = *manifest;
+        if let Some(position) = position {
+            self.add_digest(MarkDigest {
+                mark,
+                position,
+                digest: manifest.digest(),
+            });
+        }
+        self.durable.send_replace(Durable { position, mark });
+    }
+
+    fn add_digest(&self, digest: MarkDigest) {
         let mut digests = self.digests();
         if digests.len() >= self.options.kept_digests.max(1) {
             digests.pop_front();
@@ -145,7 +188,7 @@ impl<R> Shared<R> {
     pub(crate) fn stop(&self) {
         self.stopping.store(true, Ordering::Release);
         self.wake.wake();
-        let _layers = self.layers();
+        let _current = self.current();
         self.room.notify_all();
         self.frozen.send_modify(|_| {});
     }

@@ -4,11 +4,12 @@
 //! so a later transfer of the same name continues the same file.
 
 use super::fault::StateError;
-use super::files::{HeldFile, PinnedManifest, check_file};
+use super::file_check::check_file;
 use super::manifest::{FileEntry, Manifest};
 use crate::disk::{Disk, DiskFile};
 use bytes::Bytes;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
+use std::fmt::Debug;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
@@ -80,13 +81,12 @@ pub struct Staging {
     dir: PathBuf,
     manifest: Manifest,
     missing: Vec<FileEntry>,
-    /// Local files that are also in the manifest. They stay on disk while this value exists.
-    present: Vec<Arc<HeldFile>>,
     /// The lengths of the staged files.
     received: BTreeMap<String, u64>,
     /// Only the last written file is open, because a manifest may list many.
     open: Option<(String, Arc<dyn DiskFile>)>,
-    claim: Arc<()>,
+    /// Keeps the files on disk that need no transfer, and the staged ones.
+    held: Arc<dyn Debug + Send + Sync>,
 }
 
 /// A complete and checked state of another node, ready for
@@ -95,8 +95,7 @@ pub struct Staging {
 pub struct Staged {
     pub(crate) manifest: Manifest,
     pub(crate) moved: Vec<FileEntry>,
-    pub(crate) present: Vec<Arc<HeldFile>>,
-    pub(crate) _claim: Arc<()>,
+    pub(crate) _held: Arc<dyn Debug + Send + Sync>,
 }
 
 impl Staging {
@@ -104,28 +103,22 @@ impl Staging {
         disk: Arc<dyn Disk>,
         dir: &Path,
         manifest: Manifest,
-        local: &PinnedManifest,
-        claim: Arc<()>,
+        present: &[FileEntry],
+        held: Arc<dyn Debug + Send + Sync>,
     ) -> Result<Self, StateError> {
         manifest.check().map_err(StateError::Staged)?;
-        let mut missing = Vec::new();
-        let mut present = Vec::new();
-        for entry in manifest.files() {
-            match local.files().iter().find(|held| held.entry == *entry) {
-                Some(held) => present.push(held.clone()),
-                None => missing.push(entry.clone()),
-            }
-        }
+        let present: BTreeSet<_> = present.iter().map(|file| (&file.name, file.len)).collect();
+        let is_missing = |file: &&FileEntry| !present.contains(&(&file.name, file.len));
+        let missing: Vec<FileEntry> = manifest.files().filter(is_missing).cloned().collect();
         let received = remove_staged(&*disk, dir, &missing)?;
         Ok(Self {
             disk,
             dir: dir.to_path_buf(),
             manifest,
             missing,
-            present,
             received,
             open: None,
-            claim,
+            held,
         })
     }
 
@@ -231,15 +224,14 @@ impl Staging {
         Ok(Staged {
             manifest: self.manifest,
             moved: self.missing,
-            present: self.present,
-            _claim: self.claim,
+            _held: self.held,
         })
     }
 
     fn sync_and_check(&self, entry: &FileEntry, path: &Path) -> Result<(), StateError> {
         let synced = self.disk.open(path).and_then(|file| file.sync_data());
         synced.map_err(StateError::io("fsync", path))?;
-        match check_file(&*self.disk, path, entry, self.manifest.kind(&entry.name)) {
+        match check_file(&*self.disk, path, entry) {
             Err(StateError::Damaged { what, .. }) => {
                 Err(StateError::Staged(format!("{}: {what}", entry.name)))
             }

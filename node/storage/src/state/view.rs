@@ -1,14 +1,15 @@
 //! A consistent view of the state at one position.
 
-use super::fault::StateFault;
+use super::fault::{StateError, StateFault};
+use super::fronts::Fronts;
 use super::gaps::{Gaps, Learned};
-use super::overlay::{Frozen, Layers, Overlay, Residents, is_resident};
-use super::packed::Packed;
-use super::record::{Key, Record};
-use super::undo::{Expired, UndoNode};
+use super::overlay::{Current, Frozen, Overlay, Residents, decode, is_resident};
+use super::record::{Key, Record, key_after};
+use super::stored::Stored;
+use super::stored_scan::StoredScan;
+use super::table::Reading;
+use super::table_cursor::Scan;
 use crate::Position;
-use bytes::Bytes;
-use std::collections::{BTreeMap, VecDeque};
 use std::iter::Peekable;
 use std::ops::Bound;
 use std::sync::Arc;
@@ -16,19 +17,17 @@ use std::sync::Arc;
 /// A scan reports a gap after this many deleted records before its first live record. A scan that
 /// meets this many in a row also looks for a known gap to jump over.
 const GAP_MIN_DELETED: usize = 8;
-/// The fewest and the most records that a pass over the index reads.
-const PASS_RECORDS: std::ops::RangeInclusive<usize> = 16..=512;
 
 /// The state at the position at which the view was taken. Later changes do not affect the view.
-/// Cheap to take and to clone. Callers should drop a view soon, because it keeps overlays and old
-/// values in memory. When there are too many old values, reads fail with
-/// [`StateFault::ViewExpired`].
+/// Cheap to take and to clone. Callers should drop a view soon, because it keeps overlays in memory
+/// and files on disk.
 pub struct View<R> {
     active: Overlay<R>,
     residents: Residents<R>,
     frozen: Arc<[Arc<Frozen<R>>]>,
-    undo: Arc<UndoNode>,
-    packed: Arc<Packed>,
+    stored: Arc<Stored>,
+    fronts: Arc<Fronts>,
+    generation: u64,
     gaps: Gaps,
     learned: Arc<Learned>,
     merges: u64,
@@ -41,8 +40,9 @@ impl<R> Clone for View<R> {
             active: self.active.clone(),
             residents: self.residents.clone(),
             frozen: self.frozen.clone(),
-            undo: self.undo.clone(),
-            packed: self.packed.clone(),
+            stored: self.stored.clone(),
+            fronts: self.fronts.clone(),
+            generation: self.generation,
             gaps: self.gaps.clone(),
             learned: self.learned.clone(),
             merges: self.merges,
@@ -59,24 +59,27 @@ impl<R> std::fmt::Debug for View<R> {
     }
 }
 
-impl From<Expired> for StateFault {
-    fn from(_: Expired) -> Self {
-        Self::ViewExpired
-    }
+/// The live records that a scan has found.
+struct Found<R> {
+    limit: usize,
+    keys: Vec<Key>,
+    /// `None` for a scan of keys.
+    values: Option<Vec<Arc<R>>>,
 }
 
 impl<R: Record> View<R> {
-    pub(crate) fn of(layers: &Layers<R>) -> Self {
+    pub(crate) fn of(current: &Current<R>, fronts: &Arc<Fronts>) -> Self {
         Self {
-            active: layers.active.clone(),
-            residents: layers.residents.clone(),
-            frozen: layers.frozen.clone(),
-            undo: layers.undo.clone(),
-            packed: layers.packed.clone(),
-            gaps: layers.gaps.clone(),
-            learned: layers.learned.clone(),
-            merges: layers.merges,
-            applied: layers.applied,
+            active: current.active.clone(),
+            residents: current.residents.clone(),
+            frozen: current.frozen.clone(),
+            stored: current.stored.clone(),
+            fronts: fronts.clone(),
+            generation: current.generation,
+            gaps: current.gaps.clone(),
+            learned: current.learned.clone(),
+            merges: current.merges,
+            applied: current.applied,
         }
     }
 
@@ -90,20 +93,15 @@ impl<R: Record> View<R> {
     /// Returns the record of a key. May read from disk.
     ///
     /// # Errors
-    /// [`StateFault`] when storage is broken or the view is too old.
+    /// [`StateFault`] when storage is broken.
     pub fn get(&self, key: &[u8]) -> Result<Option<Arc<R>>, StateFault> {
         if is_resident::<R>(key) {
             return Ok(self.residents.get(key).cloned());
         }
-        for layer in self.layers() {
-            if let Some(value) = layer.get(key) {
-                return Ok(value.clone());
-            }
+        if let Some(value) = self.overlays().find_map(|overlay| overlay.get(key)) {
+            return Ok(value.clone());
         }
-        // The index must be read before the old values, because old values are stored before the
-        // index changes.
-        let indexed = self.packed.get(key)?;
-        let value = self.undo.get(key)?.unwrap_or(indexed);
+        let value = self.stored.get(key).map_err(|error| self.report(error))?;
         value.map(|value| decode(key, &value)).transpose()
     }
 
@@ -111,7 +109,7 @@ impl<R: Record> View<R> {
     /// `reverse` is set. May read from disk.
     ///
     /// # Errors
-    /// [`StateFault`] when storage is broken or the view is too old.
+    /// [`StateFault`] when storage is broken.
     pub fn scan(
         &self,
         from: Bound<&[u8]>,
@@ -119,271 +117,183 @@ impl<R: Record> View<R> {
         limit: usize,
         reverse: bool,
     ) -> Result<Vec<(Key, Arc<R>)>, StateFault> {
-        let mut found = Vec::new();
-        if reverse {
-            let walked = self.walk(from, to, limit, true, &mut found)?;
-            self.learned.add_dead_passed(walked.dead);
-            return Ok(found);
-        }
-        // Jumps over known gaps. Each jump ends at a later key, so the loop ends.
-        let mut dead = 0;
-        let mut next = own(from);
-        loop {
-            if let Bound::Included(start) = &next
-                && let Some(end) = self.gaps.end_of(start)
-            {
-                next = Bound::Included(end.to_vec());
-            }
-            let walked = self.walk(borrow(&next), to, limit, false, &mut found)?;
-            self.learned.add_dead_passed(walked.dead);
-            dead += walked.dead_before_first;
-            match walked.at_gap {
-                Some(end) => next = Bound::Included(end.to_vec()),
-                None => break,
-            }
-        }
-        // Callers often ask whether a range is empty, mostly for queues. So an empty result is
-        // worth remembering.
-        let nothing = limit == 1 && found.is_empty();
-        if let Bound::Included(from) = from
-            && (dead >= GAP_MIN_DELETED || nothing && self.gaps.end_of(from).is_none())
-        {
-            let gap_end = match (found.first(), to) {
-                (Some((key, _)), _) => Some(key.clone()),
-                (None, Bound::Excluded(to)) if limit > 0 => Some(Key::copy_from_slice(to)),
-                (None, _) => None,
-            };
-            if let Some(gap_end) = gap_end {
-                let from = Key::copy_from_slice(from);
-                self.learned.report_gap(self.merges, from, gap_end);
-            }
-        }
-        Ok(found)
+        let found = self.find(scan_of(from, to, reverse), limit, Some(Vec::new()))?;
+        let values = found.values.unwrap_or_default();
+        Ok(found.keys.into_iter().zip(values).collect())
     }
 
-    /// Adds the records of a range to `found` until there are `limit`. An ascending walk also stops
-    /// at a run of deleted records in a known gap.
-    fn walk(
+    /// Returns the keys of the same records as [`View::scan`]. Reads no large value.
+    ///
+    /// # Errors
+    /// [`StateFault`] when storage is broken.
+    pub fn keys(
         &self,
         from: Bound<&[u8]>,
         to: Bound<&[u8]>,
         limit: usize,
         reverse: bool,
-        found: &mut Vec<(Key, Arc<R>)>,
-    ) -> Result<WalkResult, StateFault> {
+    ) -> Result<Vec<Key>, StateFault> {
+        Ok(self.find(scan_of(from, to, reverse), limit, None)?.keys)
+    }
+
+    fn find(
+        &self,
+        scan: Scan,
+        limit: usize,
+        values: Option<Vec<Arc<R>>>,
+    ) -> Result<Found<R>, StateFault> {
+        let keys = Vec::new();
+        let mut found = Found {
+            limit,
+            keys,
+            values,
+        };
+        if scan.reverse {
+            self.walk(scan, &mut found)?;
+            return Ok(found);
+        }
+        // Jumps over known gaps. Each jump ends at a later key, so the loop ends.
+        let known_end = self.gaps.end_of(&scan.from);
+        let mut next = Some(known_end.map_or(&scan.from[..], |end| end).to_vec());
+        let mut dead = 0;
+        while let Some(from) = next {
+            let to = scan.to.clone();
+            let walked = self.walk(Scan { from, to, ..scan }, &mut found)?;
+            dead += walked.dead_before_first;
+            next = walked.at_gap;
+        }
+        // Callers often ask whether a range is empty, mostly for queues. So an empty result is
+        // worth remembering.
+        let nothing = limit == 1 && found.keys.is_empty();
+        if dead >= GAP_MIN_DELETED || nothing && known_end.is_none() {
+            let first = found.keys.first().cloned();
+            if let Some(gap_end) = first.or(scan.to.map(Key::from)) {
+                self.learned
+                    .report_gap(self.merges, scan.from.into(), gap_end);
+            }
+        }
+        Ok(found)
+    }
+
+    /// Adds the records of a range to `found` until it is full. An ascending walk also stops at a
+    /// run of deleted records in a known gap.
+    fn walk(&self, scan: Scan, found: &mut Found<R>) -> Result<WalkResult, StateFault> {
         let mut walked = WalkResult::default();
-        if is_empty_range(from, to) {
+        // Ordered maps panic when the start of a range lies after its end.
+        if scan.is_empty() {
             return Ok(walked);
         }
-        let mut layers: Vec<Peekable<LayerIter<'_, R>>> = self
-            .layers()
-            .map(|layer| layer_iter(layer, from, to, reverse).peekable())
-            .collect();
-        let mut index_scan = IndexScan::new(self, from, to, limit, reverse);
-        let mut dead_run = 0;
-        while found.len() < limit {
-            let mut next = index_scan.peek()?.cloned();
-            for layer in &mut layers {
-                if let Some((key, _)) = layer.peek()
-                    && next
-                        .as_ref()
-                        .is_none_or(|next| if reverse { *key > next } else { *key < next })
-                {
-                    next = Some((*key).clone());
-                }
-            }
-            let Some(key) = next else {
+        let in_range = |overlay| overlay_iter(overlay, &scan).peekable();
+        let mut overlays: Vec<Peekable<OverlayIter<'_, R>>> =
+            self.overlays().map(in_range).collect();
+        let (generation, limit) = (self.generation, found.limit);
+        let mut stored =
+            StoredScan::new(&self.stored, &self.fronts, generation, scan.clone(), limit);
+        let (mut dead, mut dead_run) = (0, 0);
+        while found.keys.len() < limit && walked.at_gap.is_none() {
+            stored.fill().map_err(|error| self.report(error))?;
+            let heads = overlays.iter_mut().filter_map(|overlay| overlay.peek());
+            let first = |a, b| if scan.precedes(b, a) { b } else { a };
+            let head = heads.map(|(key, _)| &key[..]).reduce(first);
+            let heads = head.into_iter().chain(stored.key().map(|(key, _)| key));
+            // A copy, because a slice would keep its whole page in memory.
+            let Some(key) = heads.reduce(first).map(Key::copy_from_slice) else {
                 break;
             };
-            // The newest layer with this key determines the value. All layers advance past the key.
-            let mut decided: Option<Option<Arc<R>>> = None;
-            for layer in &mut layers {
-                if let Some((_, value)) = layer.next_if(|(found, _)| **found == key)
-                    && decided.is_none()
-                {
-                    decided = Some(value.clone());
-                }
-            }
-            let indexed = index_scan.take_if(&key);
-            let value = match decided {
-                Some(value) => value,
-                None => indexed.map(|value| decode(&key, &value)).transpose()?,
-            };
-            if let Some(value) = value {
-                found.push((key, value));
+            if self.take(&key, &mut overlays, &mut stored, &mut found.values)? {
+                found.keys.push(key);
                 dead_run = 0;
                 continue;
             }
-            dead_run += 1;
-            walked.dead += 1;
-            if found.is_empty() {
-                walked.dead_before_first += 1;
-            }
-            // A jump starts a new pass over the index, which is not worth it for a few records.
-            if !reverse
-                && dead_run >= GAP_MIN_DELETED
-                && let Some(end) = self.gaps.end_of(&key)
-            {
-                walked.at_gap = Some(end.clone());
-                break;
+            (dead, dead_run) = (dead + 1, dead_run + 1);
+            walked.dead_before_first += usize::from(found.keys.is_empty());
+            // A jump asks each layer again, which is not worth it for a few records.
+            if !scan.reverse && dead_run >= GAP_MIN_DELETED {
+                walked.at_gap = self.gaps.end_of(&key).map(|end| end.to_vec());
             }
         }
+        self.learned.add_dead_passed(dead);
         Ok(walked)
     }
 
+    /// Moves all sources past a key. The newest that has the key decides. Returns whether its record
+    /// is live.
+    fn take(
+        &self,
+        key: &Key,
+        overlays: &mut [Peekable<OverlayIter<'_, R>>],
+        stored: &mut StoredScan<'_>,
+        values: &mut Option<Vec<Arc<R>>>,
+    ) -> Result<bool, StateFault> {
+        let mut newest = None;
+        for overlay in overlays {
+            let change = overlay.next_if(|(found, _)| *found == key);
+            newest = newest.or(change.map(|(_, value)| value));
+        }
+        let at_rest = stored.key().filter(|(found, _)| found == key);
+        let (is_stored, is_live) = (at_rest.is_some(), at_rest.is_some_and(|(_, live)| live));
+        if let Some(values) = values {
+            match newest {
+                Some(value) => values.extend(value.clone()),
+                None if is_live => {
+                    let missing = || StateFault::Unreadable(format!("{key:02x?} has no value"));
+                    let value = stored.read_value().map_err(|error| self.report(error))?;
+                    values.push(decode(key, &value.ok_or_else(missing)?)?);
+                }
+                None => {}
+            }
+        }
+        if is_stored {
+            stored.pass();
+        }
+        Ok(newest.map_or(is_live, Option::is_some))
+    }
+
     /// Returns the overlays, newest first.
-    fn layers(&self) -> impl Iterator<Item = &Overlay<R>> {
+    fn overlays(&self) -> impl Iterator<Item = &Overlay<R>> {
         std::iter::once(&self.active).chain(self.frozen.iter().map(|frozen| &frozen.records))
+    }
+
+    fn report(&self, error: StateError) -> StateFault {
+        self.stored.cache.report(error)
     }
 }
 
 /// The result of a walk.
 #[derive(Debug, Default)]
 struct WalkResult {
-    /// Number of deleted records that the walk has skipped.
-    dead: u64,
     /// Number of deleted records before the first live one.
     dead_before_first: usize,
     /// The end of the known gap in which the walk has stopped.
-    at_gap: Option<Key>,
+    at_gap: Option<Vec<u8>>,
 }
 
-type LayerIter<'a, R> = Box<dyn Iterator<Item = (&'a Key, &'a Option<Arc<R>>)> + 'a>;
+type OverlayIter<'a, R> = Box<dyn Iterator<Item = (&'a Key, &'a Option<Arc<R>>)> + 'a>;
 
-fn layer_iter<'a, R>(
-    layer: &'a Overlay<R>,
-    from: Bound<&[u8]>,
-    to: Bound<&[u8]>,
-    reverse: bool,
-) -> LayerIter<'a, R> {
-    let range = layer.range::<_, [u8]>((from, to));
-    if reverse {
+fn overlay_iter<'a, R>(overlay: &'a Overlay<R>, scan: &Scan) -> OverlayIter<'a, R> {
+    let to = scan.to.as_deref().map_or(Bound::Unbounded, Bound::Excluded);
+    let range = overlay.range::<_, [u8]>((Bound::Included(&scan.from[..]), to));
+    if scan.reverse {
         Box::new(range.rev())
     } else {
         Box::new(range)
     }
 }
 
-fn decode<R: Record>(key: &[u8], value: &Bytes) -> Result<Arc<R>, StateFault> {
-    R::decode(value)
-        .map(Arc::new)
-        .map_err(|source| StateFault::Undecodable {
-            key: key.to_vec(),
-            source,
-        })
-}
-
-/// Reads the index's records of a range in several passes. Replaces changed values by their old
-/// values.
-struct IndexScan<'a> {
-    packed: &'a Packed,
-    undo: &'a Arc<UndoNode>,
-    from: Bound<Vec<u8>>,
-    to: Bound<Vec<u8>>,
-    reverse: bool,
-    want: usize,
-    queue: VecDeque<(Key, Bytes)>,
-    finished: bool,
-}
-
-impl<'a> IndexScan<'a> {
-    fn new<R>(
-        view: &'a View<R>,
-        from: Bound<&[u8]>,
-        to: Bound<&[u8]>,
-        limit: usize,
-        reverse: bool,
-    ) -> Self {
-        Self {
-            packed: &view.packed,
-            undo: &view.undo,
-            from: own(from),
-            to: own(to),
-            reverse,
-            want: limit.clamp(*PASS_RECORDS.start(), *PASS_RECORDS.end()),
-            queue: VecDeque::new(),
-            finished: false,
-        }
-    }
-
-    fn peek(&mut self) -> Result<Option<&Key>, StateFault> {
-        while self.queue.is_empty() && !self.finished {
-            self.fill()?;
-        }
-        Ok(self.queue.front().map(|(key, _)| key))
-    }
-
-    fn take_if(&mut self, key: &Key) -> Option<Bytes> {
-        if self.queue.front().is_some_and(|(found, _)| found == key) {
-            return self.queue.pop_front().map(|(_, value)| value);
-        }
-        None
-    }
-
-    fn fill(&mut self) -> Result<(), StateFault> {
-        let (from, to) = (borrow(&self.from), borrow(&self.to));
-        let pass = self.packed.pass(from, to, self.want, self.reverse)?;
-        let last = if pass.finished {
-            None
-        } else {
-            pass.records.last().map(|(key, _)| key.clone())
-        };
-        let undone = match (&last, self.reverse) {
-            (None, _) => self.undo.range(from, to)?,
-            (Some(last), false) => self.undo.range(from, Bound::Included(last))?,
-            (Some(last), true) => self.undo.range(Bound::Included(last), to)?,
-        };
-        self.queue = restore_old_values(pass.records, undone, self.reverse);
-        match last {
-            None => self.finished = true,
-            Some(last) if self.reverse => self.to = Bound::Excluded(last.to_vec()),
-            Some(last) => self.from = Bound::Excluded(last.to_vec()),
-        }
-        if is_empty_range(borrow(&self.from), borrow(&self.to)) {
-            self.finished = true;
-        }
-        Ok(())
-    }
-}
-
-fn restore_old_values(
-    records: Vec<(Key, Bytes)>,
-    undone: BTreeMap<Key, Option<Bytes>>,
-    reverse: bool,
-) -> VecDeque<(Key, Bytes)> {
-    if undone.is_empty() {
-        return records.into();
-    }
-    let mut sorted: BTreeMap<Key, Bytes> = records.into_iter().collect();
-    for (key, value) in undone {
-        match value {
-            Some(value) => sorted.insert(key, value),
-            None => sorted.remove(&key),
-        };
-    }
-    if reverse {
-        sorted.into_iter().rev().collect()
-    } else {
-        sorted.into_iter().collect()
-    }
-}
-
-fn own(bound: Bound<&[u8]>) -> Bound<Vec<u8>> {
-    bound.map(<[u8]>::to_vec)
-}
-
-fn borrow(bound: &Bound<Vec<u8>>) -> Bound<&[u8]> {
-    bound.as_ref().map(Vec::as_slice)
-}
-
-/// Returns whether a range is empty. Ordered maps panic when the start of a range lies after its
-/// end.
-fn is_empty_range(from: Bound<&[u8]>, to: Bound<&[u8]>) -> bool {
-    match (from, to) {
-        (Bound::Included(from), Bound::Included(to)) => from > to,
-        (Bound::Included(from), Bound::Excluded(to))
-        | (Bound::Excluded(from), Bound::Included(to) | Bound::Excluded(to)) => from >= to,
-        (Bound::Unbounded, Bound::Excluded(to)) => to.is_empty(),
-        (Bound::Unbounded, _) | (_, Bound::Unbounded) => false,
+fn scan_of(from: Bound<&[u8]>, to: Bound<&[u8]>, reverse: bool) -> Scan {
+    Scan {
+        from: match from {
+            Bound::Included(key) => key.to_vec(),
+            Bound::Excluded(key) => key_after(key),
+            Bound::Unbounded => Vec::new(),
+        },
+        to: match to {
+            Bound::Included(key) => Some(key_after(key)),
+            Bound::Excluded(key) => Some(key.to_vec()),
+            Bound::Unbounded => None,
+        },
+        reverse,
+        filter_hash: None,
+        reading: Reading::Cached,
     }
 }

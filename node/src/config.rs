@@ -4,6 +4,7 @@
 //! order of precedence. The flags are defined once, with clap, beside the command that uses them;
 //! the file becomes their default values, so nothing is defined twice.
 
+use crate::sizes::{MEMORY_MIB_MAX, MEMORY_MIB_MIN};
 use std::collections::{BTreeMap, BTreeSet};
 use std::ffi::OsString;
 use std::io;
@@ -213,6 +214,17 @@ pub fn peer_address(text: &str) -> Result<String, String> {
         return Err(format!("`{text}` has port 0, which nobody can connect to"));
     }
     Ok(text.to_string())
+}
+
+/// clap's parser for `--memory-mib`.
+pub fn memory_mib(text: &str) -> Result<u64, String> {
+    match text.parse() {
+        Ok(mib @ MEMORY_MIB_MIN..=MEMORY_MIB_MAX) => Ok(mib),
+        Ok(..MEMORY_MIB_MIN) => Err(format!("a node needs at least {MEMORY_MIB_MIN} MiB")),
+        Ok(_) | Err(_) => Err(format!(
+            "write a number of MiB from {MEMORY_MIB_MIN} to {MEMORY_MIB_MAX}, without a unit"
+        )),
+    }
 }
 
 /// Refuses a name for a new cluster that is empty or blank.

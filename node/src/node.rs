@@ -22,7 +22,6 @@ use std::io;
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
-use steadfast_engine::tables::grouping;
 use steadfast_raft::transport::grpc::{self, GrpcTransport};
 use steadfast_raft::transport::listener::Listener;
 use steadfast_raft::{ApplyMode, Peer, RaftNode, RaftOptions, Timing, Transport, Watchdog};
@@ -38,8 +37,6 @@ use tokio::task::JoinHandle;
 use tokio::time::timeout;
 use tokio_util::sync::CancellationToken;
 
-/// Limits the cache of sled, the index of the state.
-const INDEX_CACHE_BYTES: u64 = 32 << 20;
 /// Raft has its own threads, so that client calls cannot delay a heartbeat.
 const RAFT_THREADS: usize = 2;
 /// A stopping leader waits this long until its last mark is durable.
@@ -100,7 +97,7 @@ pub struct Environment {
     /// The source of random numbers.
     pub entropy: Arc<dyn Entropy>,
     pub disk: Arc<dyn Disk>,
-    /// The index of the state files.
+    /// The index of the first records of each queue.
     pub index: Arc<dyn IndexFactory>,
     /// The connections to other nodes.
     pub transport: Arc<dyn Transport>,
@@ -117,15 +114,23 @@ impl Environment {
     /// # Errors
     /// Fails when the operating system gives no random numbers.
     pub fn real() -> io::Result<Self> {
+        Self::real_with(Sizes::default())
+    }
+
+    /// As [`Environment::real`], but with the given sizes.
+    ///
+    /// # Errors
+    /// Fails when the operating system gives no random numbers.
+    pub fn real_with(sizes: Sizes) -> io::Result<Self> {
         Ok(Self {
             clock: Arc::new(RealClock::default()),
             entropy: Arc::new(OsEntropy::new()?),
             disk: Arc::new(RealDisk),
-            index: Arc::new(SledIndexFactory::new(INDEX_CACHE_BYTES)),
+            index: Arc::new(SledIndexFactory::new(sizes.index_cache_bytes)),
             transport: Arc::new(GrpcTransport),
             threads: Threads::Real,
             timing: Timing::default(),
-            sizes: Sizes::default(),
+            sizes,
         })
     }
 }
@@ -247,7 +252,7 @@ impl Node {
             environment.disk.clone(),
             environment.index.clone(),
             &directory.state_dir(),
-            environment.sizes.state(grouping),
+            environment.sizes.state(),
         )?;
         let applied = store.applied().is_some();
         check_vote(&directory, options.node_id, &recovered, applied)?;
@@ -482,6 +487,7 @@ fn raft_options(
     let mut raft = RaftOptions::new(options.node_id, peer, cluster, environment.entropy.number());
     raft.timing = environment.timing;
     raft.keep_entries = environment.sizes.keep_entries;
+    raft.keep_bytes = environment.sizes.keep_bytes;
     raft.apply = match environment.threads {
         Threads::Real => ApplyMode::Thread,
         Threads::Inline => ApplyMode::Inline,

@@ -10,8 +10,10 @@ use steadfast_raft::transport::listener::PortCounts;
 
 /// Stands for "no limit". Linux allows a process this many files by default.
 const FILES_MAX: u64 = 1 << 20;
-/// The fewest and the most descriptors for log segments, state files and outgoing connections.
-const KEPT_MIN: u64 = 192;
+/// The fewest and the most descriptors that ports may not use. The fewest cover 64 state files for
+/// reads, about 35 for a merge, 70 segments of a log that is held for a peer, the index, the
+/// runtimes and outgoing connections.
+const KEPT_MIN: u64 = 256;
 const KEPT_MAX: u64 = 8_192;
 /// Six peers with three lanes each, and some lanes whose end is not noticed yet.
 const RAFT_CONNECTIONS_MIN: u64 = 24;
@@ -85,7 +87,7 @@ mod tests {
 
     #[test]
     fn full_ports_leave_descriptors_for_the_storage() {
-        for (files, kept) in [(128, 64), (512, 192), (1_024, 256), (FILES_MAX, KEPT_MAX)] {
+        for (files, kept) in [(128, 64), (512, 256), (1_024, 256), (FILES_MAX, KEPT_MAX)] {
             let ConnectionLimits { grpc, raft, http } = ConnectionLimits::of(files);
             assert_eq!(files - grpc - raft - http, kept);
             assert!(grpc >= raft + http, "clients get most of {files} files");

@@ -110,8 +110,8 @@ pub(crate) struct Queries(Registry);
 
 impl Queries {
     /// `office` is a random number of the office. The ids of its queries contain this number.
-    pub(crate) fn new(office: u64) -> Self {
-        Self(Registry::new(office))
+    pub(crate) fn new(office: u64, bytes_max: usize) -> Self {
+        Self(Registry::new(office, bytes_max))
     }
 
     /// Returns the queries to send with a workflow task that a worker gets now.

@@ -14,8 +14,6 @@ use tokio::time::Instant;
 
 /// A worker that is silent for this long has gone. SDKs send a heartbeat each minute.
 const HEARTBEAT_RETENTION: Duration = Duration::from_secs(5 * 60);
-/// Memory for all heartbeats: those of about 50,000 workers.
-const BYTES_MAX: usize = 64 * 1024 * 1024;
 /// Limit of an instance key in bytes. SDKs send UUIDs, and a page token must hold the key.
 const KEY_BYTES_MAX: usize = 1_000;
 
@@ -25,15 +23,19 @@ const ENTRY_BYTES: usize = 192;
 /// Why a worker is not listed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub(crate) enum NotListed {
-    #[error("the heartbeats of all workers exceed {} MiB; this worker is not listed", BYTES_MAX >> 20)]
-    Full,
+    #[error("the heartbeats of all workers exceed {mib} MiB; this worker is not listed")]
+    Full { mib: usize },
     #[error("worker_instance_key exceeds the limit of {KEY_BYTES_MAX} bytes")]
     LongKey,
 }
 
 /// All workers that send heartbeats.
-#[derive(Debug, Default)]
-pub(crate) struct Workers(Mutex<State>);
+#[derive(Debug)]
+pub(crate) struct Workers {
+    state: Mutex<State>,
+    /// Memory for all heartbeats. 64 MiB hold those of about 50,000 workers.
+    bytes_max: usize,
+}
 
 #[derive(Debug, Default)]
 struct State {
@@ -69,6 +71,11 @@ impl State {
 }
 
 impl Workers {
+    pub(crate) fn new(bytes_max: usize) -> Self {
+        let state = Mutex::default();
+        Self { state, bytes_max }
+    }
+
     /// Replaces a worker's heartbeat, or removes the worker if it has shut down. A heartbeat without an
     /// instance key is ignored, as by Temporal.
     pub(crate) fn record(
@@ -84,13 +91,14 @@ impl Workers {
         let key = (namespace, heartbeat.worker_instance_key.clone());
         let encoded = Bytes::from(heartbeat.encode_to_vec());
         let bytes = encoded.len() + key.1.len() + ENTRY_BYTES;
-        let mut state = self.0.lock();
+        let mut state = self.state.lock();
         state.remove(&key);
         if heartbeat.status() == WorkerStatus::Shutdown {
             return Ok(());
         }
-        if state.bytes + bytes > BYTES_MAX {
-            return Err(NotListed::Full);
+        if state.bytes + bytes > self.bytes_max {
+            let mib = self.bytes_max >> 20;
+            return Err(NotListed::Full { mib });
         }
         state.bytes += bytes;
         let at = Instant::now();
@@ -107,12 +115,12 @@ impl Workers {
 
     /// Forgets the workers that have gone.
     pub(crate) fn sweep(&self) {
-        self.0.lock().forget_silent();
+        self.state.lock().forget_silent();
     }
 
     /// Returns a worker's last heartbeat.
     pub(crate) fn get(&self, namespace: NamespaceNumber, key: &str) -> Option<WorkerHeartbeat> {
-        let state = self.0.lock();
+        let state = self.state.lock();
         let last = state.last.get(&(namespace, key.to_owned()))?;
         let encoded = (last.at.elapsed() < HEARTBEAT_RETENTION).then(|| last.heartbeat.clone());
         drop(state);
@@ -127,7 +135,7 @@ impl Workers {
         after: &str,
         mut visit: impl FnMut(&WorkerHeartbeat) -> bool,
     ) {
-        let state = self.0.lock();
+        let state = self.state.lock();
         let from = Bound::Excluded((namespace, after.to_owned()));
         let all = state.last.range((from, Bound::Unbounded));
         let own = all.take_while(|((found, _), _)| *found == namespace);
@@ -145,6 +153,7 @@ impl Workers {
 mod tests {
     use super::*;
 
+    const BYTES_MAX: usize = 64 << 20;
     const NAMESPACE: NamespaceNumber = NamespaceNumber(1);
 
     fn heartbeat(key: &str, status: WorkerStatus) -> WorkerHeartbeat {
@@ -166,7 +175,7 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn a_worker_is_listed_until_it_shuts_down_or_falls_silent() {
-        let workers = Workers::default();
+        let workers = Workers::new(BYTES_MAX);
         for key in ["b", "a", "c", ""] {
             let running = heartbeat(key, WorkerStatus::Running);
             assert_eq!(workers.record(NAMESPACE, running), Ok(()));
@@ -184,7 +193,7 @@ mod tests {
 
     #[test]
     fn a_worker_whose_key_is_too_long_is_not_listed() {
-        let workers = Workers::default();
+        let workers = Workers::new(BYTES_MAX);
         let long = heartbeat(&"k".repeat(KEY_BYTES_MAX + 1), WorkerStatus::Running);
         assert_eq!(workers.record(NAMESPACE, long), Err(NotListed::LongKey));
         assert!(keys(&workers).is_empty());
@@ -192,18 +201,21 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn memory_is_bounded_and_silent_workers_make_room() {
-        let workers = Workers::default();
+        let workers = Workers::new(BYTES_MAX);
         let large = |key: &str| WorkerHeartbeat {
             sdk_name: "x".repeat(BYTES_MAX / 2),
             ..heartbeat(key, WorkerStatus::Running)
         };
         assert_eq!(workers.record(NAMESPACE, large("a")), Ok(()));
-        assert_eq!(workers.record(NAMESPACE, large("b")), Err(NotListed::Full));
+        assert_eq!(
+            workers.record(NAMESPACE, large("b")),
+            Err(NotListed::Full { mib: 64 })
+        );
         // Replaced, not added.
         assert_eq!(workers.record(NAMESPACE, large("a")), Ok(()));
         tokio::time::sleep(HEARTBEAT_RETENTION).await;
         workers.sweep();
-        assert_eq!(workers.0.lock().bytes, 0);
+        assert_eq!(workers.state.lock().bytes, 0);
         assert_eq!(workers.record(NAMESPACE, large("b")), Ok(()));
         assert_eq!(keys(&workers), ["b"]);
     }

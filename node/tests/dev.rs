@@ -312,3 +312,17 @@ fn a_port_in_use_is_one_line_that_says_what_to_do() {
         "{line}"
     );
 }
+
+#[tokio::test]
+async fn a_node_gets_the_memory_budget_and_serves_with_the_smallest() {
+    let dir = tempfile::tempdir().unwrap();
+    let mut command = dev_command(dir.path(), 0);
+    command.args(["--nodes", "1", "--memory-mib", "256"]);
+    let mut dev = Dev::start(dir.path(), &mut command);
+    let file = dev.ready();
+    let asked = http_get::get(&file.nodes[0].http, "/metrics", LIMIT).await;
+    let page = String::from_utf8_lossy(&asked.unwrap().1).into_owned();
+    let budget = steadfast_test_nodes::metric(&page, "steadfast_memory_budget_bytes");
+    assert_eq!(budget, 256 << 20);
+    dev.stop(Signal::TERM);
+}

@@ -8,6 +8,7 @@ mod in_memory;
 mod processes;
 
 use std::time::Duration;
+use steadfast::entropy::{Entropy, SeededEntropy};
 use steadfast_proto::temporal::common::v1::{Payload, Payloads, WorkflowType};
 use steadfast_proto::temporal::taskqueue::v1::TaskQueue;
 use steadfast_proto::temporal::workflowservice::v1::StartWorkflowExecutionRequest;
@@ -25,8 +26,11 @@ async fn eventually(what: &str, mut holds: impl AsyncFnMut() -> bool) {
 }
 
 fn start_request(number: u32, input_bytes: usize) -> StartWorkflowExecutionRequest {
+    // Random bytes keep their size in compressed state files.
+    let entropy = SeededEntropy::new(number.into());
+    let bytes = std::iter::repeat_with(|| entropy.number().to_le_bytes()).flatten();
     let input = Payload {
-        data: vec![7; input_bytes].into(),
+        data: bytes.take(input_bytes).collect(),
         ..Payload::default()
     };
     StartWorkflowExecutionRequest {

@@ -61,6 +61,28 @@ fn wrong_usage_is_one_line_and_exit_code_2() {
 }
 
 #[test]
+fn a_memory_budget_that_is_too_small_is_refused_from_each_source() {
+    let dir = tempfile::tempdir().unwrap();
+    let file = dir.path().join("steadfast.toml");
+    std::fs::write(&file, "memory-mib = 255").unwrap();
+    // The other options are wrong, too, so that nothing starts if the budget is accepted.
+    let server = ["server", "--node-id", "1", "--initial-members", "x"];
+    let dev = ["dev", "--memory-mib", "255", "--nodes", "2"];
+    for (args, env) in [
+        (&dev, &[][..]),
+        (&server, &[("STEADFAST_MEMORY_MIB", "255")]),
+        (&server, &[("STEADFAST_CONFIG", file.to_str().unwrap())]),
+    ] {
+        let (line, code) = refused(args, env);
+        assert!(line.contains("at least 256 MiB") && code == 2, "{line}");
+    }
+    for wrong in ["1G", "1073741824"] {
+        let (line, code) = refused(&server, &[("STEADFAST_MEMORY_MIB", wrong)]);
+        assert!(line.contains("a number of MiB") && code == 2, "{line}");
+    }
+}
+
+#[test]
 fn an_empty_cluster_name_is_refused() {
     let dir = tempfile::tempdir().unwrap();
     let file = dir.path().join("steadfast.toml");

@@ -69,6 +69,8 @@ pub struct RaftOptions {
     /// that was away for a restart catches up from these entries. A follower further behind
     /// receives a snapshot.
     pub keep_entries: u64,
+    /// Limits the bytes of these entries, because a start reads the whole log.
+    pub keep_bytes: u64,
     /// Limits the sending of a snapshot, in bytes per second.
     pub snapshot_rate: u64,
     /// Whether this node was started before but had not become a member by then. Its log then
@@ -89,6 +91,7 @@ impl RaftOptions {
             apply: ApplyMode::Thread,
             seed,
             keep_entries: 20_000,
+            keep_bytes: 128 << 20,
             snapshot_rate: 64 << 20,
             joins: false,
         }

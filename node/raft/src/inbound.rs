@@ -5,7 +5,7 @@ use crate::handshake::{self, Caller, Identity};
 use crate::log_store::LogStore;
 use crate::membership::{self, MembershipError};
 use crate::peer::{NodeId, Peer};
-use crate::snapshot_receive;
+use crate::snapshot_receive::{self, SnapshotProgress, Transfers};
 use crate::state_machine::Machine;
 use crate::transport::{LANE_FRAMES, Lane, LinkError, RefusedReason, Wire};
 use crate::types::{Raft, Runtime, Types};
@@ -58,7 +58,7 @@ struct Shared {
     /// The seed for the next lane.
     seeds: AtomicU64,
     lanes: Arc<Semaphore>,
-    snapshot_turn: tokio::sync::Mutex<()>,
+    transfers: Transfers,
     stopping: watch::Receiver<bool>,
 }
 
@@ -69,7 +69,7 @@ impl Inbound {
             runtime: Handle::current(),
             seeds: AtomicU64::new(seed),
             lanes: Arc::new(Semaphore::new(MAX_LANES)),
-            snapshot_turn: tokio::sync::Mutex::default(),
+            transfers: Transfers::default(),
             stopping,
         };
         Inbound {
@@ -80,6 +80,11 @@ impl Inbound {
     /// Returns the id and the addresses of this node.
     pub(crate) fn own(&self) -> (NodeId, &Peer) {
         self.shared.served.exchanger.own()
+    }
+
+    /// Returns the progress of the snapshot that a lane receives now.
+    pub(crate) fn receiving(&self) -> Option<SnapshotProgress> {
+        self.shared.transfers.progress()
     }
 
     /// Serves a lane until one end closes it.
@@ -138,7 +143,7 @@ impl Shared {
                     &self.served.raft,
                     &self.served.machine,
                     &self.served.log,
-                    &self.snapshot_turn,
+                    &self.transfers,
                 )
                 .await
             }

@@ -65,6 +65,7 @@ pub use propose::{MAX_PROPOSAL_BYTES, ProposeError, Proposed};
 pub use reach::{Reach, Unreachable};
 pub use read_index::ReadError;
 pub use restore::{RestoredLog, entries_after, member_ids, restored_log};
+pub use snapshot_receive::SnapshotProgress;
 pub use steadfast_storage::log::Position;
 pub use transport::{Lane, LinkError, Transport, Wire};
 pub use watchdog::Watchdog;

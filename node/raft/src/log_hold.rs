@@ -43,6 +43,10 @@ impl LogHolds {
         }
     }
 
+    pub(crate) fn log(&self) -> &Log {
+        &self.log
+    }
+
     pub(crate) fn set_limit(&self, bytes: u64) {
         self.limit_bytes
             .store(bytes.min(HELD_BYTES_MAX), Ordering::Relaxed);

@@ -14,7 +14,7 @@ use openraft::async_runtime::WatchReceiver;
 use std::time::Duration;
 use steadfast_proto::internal::raft::v1 as proto;
 use steadfast_storage::log::Position;
-use tokio::sync::{Mutex, mpsc};
+use tokio::sync::{Mutex, MutexGuard, mpsc};
 use tokio::time::timeout;
 
 /// Limits how long this node waits for the next frame of the leader. The files received so far are
@@ -23,16 +23,60 @@ const IDLE_TIMEOUT: Duration = Duration::from_secs(10);
 /// During long work, this node tells the sender this often that it is still at work.
 const REPORT_INTERVAL: Duration = Duration::from_secs(5);
 
-/// Receives a snapshot and installs it. Reports a failure to the sender. `turn` allows one
-/// transfer at a time, because all use the same staged files.
+/// How much of a snapshot has arrived. Files that were whole before this attempt do not count.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
+pub struct SnapshotProgress {
+    pub received_bytes: u64,
+    pub needed_bytes: u64,
+}
+
+/// Allows one transfer at a time, because all use the same staged files.
+#[derive(Debug, Default)]
+pub(crate) struct Transfers {
+    turn: Mutex<()>,
+    progress: parking_lot::Mutex<Option<SnapshotProgress>>,
+}
+
+impl Transfers {
+    pub(crate) fn progress(&self) -> Option<SnapshotProgress> {
+        *self.progress.lock()
+    }
+
+    async fn turn(&self) -> Turn<'_> {
+        Turn {
+            _lock: self.turn.lock().await,
+            transfers: self,
+        }
+    }
+}
+
+/// The turn of one transfer. Its progress is shown until it is dropped.
+struct Turn<'a> {
+    _lock: MutexGuard<'a, ()>,
+    transfers: &'a Transfers,
+}
+
+impl Turn<'_> {
+    fn show(&self, progress: SnapshotProgress) {
+        *self.transfers.progress.lock() = Some(progress);
+    }
+}
+
+impl Drop for Turn<'_> {
+    fn drop(&mut self) {
+        *self.transfers.progress.lock() = None;
+    }
+}
+
+/// Receives a snapshot and installs it. Reports a failure to the sender.
 pub(crate) async fn receive(
     mut wire: Wire,
     raft: &Raft,
     machine: &Machine,
     log: &LogStore,
-    turn: &Mutex<()>,
+    transfers: &Transfers,
 ) {
-    let last = match transfer(&mut wire, raft, machine, log, turn).await {
+    let last = match transfer(&mut wire, raft, machine, log, transfers).await {
         Ok(vote) => Body::Installed(proto::SnapshotInstalled {
             vote: Some(wire::vote_to(&vote)),
         }),
@@ -80,7 +124,7 @@ async fn transfer(
     raft: &Raft,
     machine: &Machine,
     log: &LogStore,
-    turn: &Mutex<()>,
+    transfers: &Transfers,
 ) -> Result<Vote, LinkError> {
     let Body::Offer(offer) = next(wire).await? else {
         return Err(LinkError::Protocol(
@@ -95,9 +139,9 @@ async fn transfer(
         last_membership: membership,
     };
 
-    let _turn = tokio::select! {
+    let turn = tokio::select! {
         biased;
-        turn = reporting(&wire.sender, turn.lock()) => turn,
+        turn = reporting(&wire.sender, transfers.turn()) => turn,
         _ = wire.receiver.next() => return Err(LinkError::Broken),
     };
     let (mine, applied) = {
@@ -110,7 +154,7 @@ async fn transfer(
         let Some(position) = position else {
             return Err(LinkError::Protocol("a rebuild from nothing".to_owned()));
         };
-        rebuild(wire, machine, log, position, offer.manifest).await?;
+        rebuild(wire, machine, log, position, offer.manifest, &turn).await?;
         return Ok(mine);
     }
     // Refuses snapshots from a former leader, and snapshots with nothing new.
@@ -118,7 +162,7 @@ async fn transfer(
         return Ok(mine);
     }
 
-    let received = receive_files(wire, machine, offer.manifest).await?;
+    let received = receive_files(wire, machine, offer.manifest, &turn).await?;
     let snapshot = Snapshot {
         meta,
         snapshot: SnapshotData::Received(received),
@@ -136,13 +180,14 @@ async fn rebuild(
     log: &LogStore,
     position: Position,
     manifest: Bytes,
+    turn: &Turn<'_>,
 ) -> Result<(), LinkError> {
     let unwanted = || LinkError::Failed("no such rebuild is wanted now".to_owned());
     let wanted = machine.is_to_rebuild(position).await;
     if !wanted.map_err(|error| failed(&error))? || !log.has_entries_after(position) {
         return Err(unwanted());
     }
-    let snapshot = receive_files(wire, machine, manifest).await?;
+    let snapshot = receive_files(wire, machine, manifest, turn).await?;
     let done = machine.rebuild(snapshot, position, log.clone());
     let done = reporting(&wire.sender, done).await;
     if done.map_err(|error| failed(&error))? {
@@ -159,6 +204,7 @@ async fn receive_files(
     wire: &mut Wire,
     machine: &Machine,
     manifest: Bytes,
+    turn: &Turn<'_>,
 ) -> Result<WholeSnapshot, LinkError> {
     let stage = machine
         .stage(manifest)
@@ -174,7 +220,7 @@ async fn receive_files(
         files: want.collect(),
     };
     send(wire, Body::Want(want)).await?;
-    let stage = fill(wire, machine, stage, &files).await?;
+    let stage = fill(wire, machine, stage, &files, turn).await?;
     let checked = blocking(machine.mode(), move || stage.finish());
     reporting(&wire.sender, checked)
         .await
@@ -195,7 +241,15 @@ async fn fill(
     machine: &Machine,
     mut stage: Box<dyn SnapshotStage>,
     files: &[MissingFile],
+    turn: &Turn<'_>,
 ) -> Result<Box<dyn SnapshotStage>, LinkError> {
+    let mut progress = SnapshotProgress::default();
+    for file in files {
+        // The lengths come from a peer.
+        progress.needed_bytes = progress.needed_bytes.saturating_add(file.length);
+        progress.received_bytes += file.offset;
+    }
+    turn.show(progress);
     let mut chunks = 0;
     for (number, file) in (0u32..).zip(files) {
         let mut offset = file.offset;
@@ -219,6 +273,8 @@ async fn fill(
             .await
             .map_err(|error| failed(&error))?
             .map_err(|error| failed(&error))?;
+            progress.received_bytes += end - offset;
+            turn.show(progress);
             offset = end;
             chunks += 1;
             send(wire, Body::Received(proto::SnapshotReceived { chunks })).await?;

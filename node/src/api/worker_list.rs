@@ -44,7 +44,7 @@ fn with_workers<R>(api: &Api, step: impl FnOnce(&Workers) -> R) -> Result<R, Sta
 
 fn not_listed(why: NotListed) -> Status {
     match why {
-        NotListed::Full => Status::resource_exhausted(why.to_string()),
+        NotListed::Full { .. } => Status::resource_exhausted(why.to_string()),
         NotListed::LongKey => invalid(why.to_string()),
     }
 }

@@ -143,6 +143,12 @@ pub struct NodeAnswer {
     pub version: String,
     /// The newest engine version that the node supports.
     pub newest_engine_version: u32,
+    /// The bytes that the node has of `snapshot_needed_bytes`.
+    #[serde(default)]
+    pub snapshot_received_bytes: u64,
+    /// The bytes of the files that the node receives now for a snapshot, or 0.
+    #[serde(default)]
+    pub snapshot_needed_bytes: u64,
 }
 
 pub(crate) type Admin = AdminServiceClient<Channel>;
@@ -503,6 +509,8 @@ mod tests {
                 reachable: true,
                 version: "0.1.0".into(),
                 newest_engine_version: 2,
+                snapshot_received_bytes: 5,
+                snapshot_needed_bytes: 8,
             }],
         };
         let want = serde_json::json!({
@@ -510,6 +518,7 @@ mod tests {
             "nodes": [{
                 "id": 1, "role": "leader", "applied": 3, "committed": 3, "reachable": true,
                 "version": "0.1.0", "newest_engine_version": 2,
+                "snapshot_received_bytes": 5, "snapshot_needed_bytes": 8,
             }],
         });
         assert_eq!(serde_json::to_value(&answer).unwrap(), want);

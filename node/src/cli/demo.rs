@@ -78,6 +78,7 @@ async fn play(dir: &Path) -> Result<(), Failure> {
         ephemeral: false,
         port: 0,
         http_port: 0,
+        memory_mib: crate::sizes::DEFAULT_MEMORY_MIB,
         seed: SeedArgs::default(),
     };
     let mut told = Err(Failure::failed("the cluster ended before the demo"));

@@ -9,6 +9,8 @@ use crate::cli::proxy::backend::{Backend, Backends, Lane};
 use crate::cli::proxy::front::{CONNECTIONS_MAX, Front};
 use crate::cli::server::SeedArgs;
 use crate::cli::{Failure, http_get, one_thread_runtime, say, wait_for_stop_signal, watched};
+use crate::config;
+use crate::sizes::DEFAULT_MEMORY_MIB;
 use child::{ChildEvent, ChildSpec};
 use file::{DevFile, DevNode};
 use ports::NodePorts;
@@ -51,6 +53,10 @@ pub struct DevArgs {
     /// Serve the start page, health checks and metrics on this port; 0 picks a free one
     #[arg(long, env = "STEADFAST_HTTP_PORT", default_value_t = 8233)]
     pub http_port: u16,
+    /// Size the caches and buffers of each node for this much memory: at least 256
+    #[arg(long, env = "STEADFAST_MEMORY_MIB", value_name = "MIB",
+          default_value_t = DEFAULT_MEMORY_MIB, value_parser = config::memory_mib)]
+    pub memory_mib: u64,
     /// What the cluster begins with
     #[command(flatten)]
     pub seed: SeedArgs,
@@ -237,6 +243,7 @@ fn child_specs(
             },
             members: members.clone(),
             client_address: door.to_owned(),
+            memory_mib: args.memory_mib,
             seed: args.seed.clone(),
             log_options: args.log_options.clone(),
             log: match node_logs {

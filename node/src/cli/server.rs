@@ -6,6 +6,7 @@ use crate::cli::{Failure, wait_for_stop_signal};
 use crate::config::{self, ConfigError};
 use crate::node::{Environment, Node, NodeOptions};
 use crate::shard::Seed;
+use crate::sizes::{DEFAULT_MEMORY_MIB, Sizes};
 use std::collections::BTreeMap;
 use std::path::PathBuf;
 use std::time::Duration;
@@ -81,6 +82,10 @@ pub struct ServerArgs {
           default_value_t = DEFAULT_HEARTBEAT_MS,
           value_parser = clap::value_parser!(u64).range(HEARTBEAT_MS))]
     pub heartbeat_interval_ms: u64,
+    /// Size the caches and buffers for this much memory: at least 256, the same on each node
+    #[arg(long, env = "STEADFAST_MEMORY_MIB", value_name = "MIB",
+          default_value_t = DEFAULT_MEMORY_MIB, value_parser = config::memory_mib)]
+    pub memory_mib: u64,
     /// What a new cluster begins with
     #[command(flatten)]
     pub seed: SeedArgs,
@@ -285,7 +290,8 @@ async fn serve(args: ServerArgs, identity: Identity) -> Result<(), Failure> {
     let id = identity.node_id;
     let asked = wait_for_stop_signal();
     tokio::pin!(asked);
-    let mut environment = Environment::real().map_err(Failure::failed)?;
+    let sizes = Sizes::of_memory(args.memory_mib);
+    let mut environment = Environment::real_with(sizes).map_err(Failure::failed)?;
     environment.timing = Timing::of_heartbeat(Duration::from_millis(args.heartbeat_interval_ms));
     let start = Node::start_with(node_options(args, identity), environment);
     // SIGTERM also ends a node that still waits for the other members of a new cluster.

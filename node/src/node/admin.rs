@@ -72,6 +72,7 @@ impl NodeAdmin {
 
     fn own_status(&self, leads: bool, voter: bool) -> wire::NodeStatus {
         let progress = self.raft.progress();
+        let snapshot = self.raft.receiving().unwrap_or_default();
         wire::NodeStatus {
             member: Some(member(self.raft.id(), self.raft.peer())),
             role: role(leads, voter),
@@ -83,6 +84,8 @@ impl NodeAdmin {
                 .shard
                 .newest_engine_version(self.raft.id())
                 .unwrap_or_default(),
+            snapshot_received_bytes: snapshot.received_bytes,
+            snapshot_needed_bytes: snapshot.needed_bytes,
         }
     }
 }
@@ -128,6 +131,8 @@ impl Admin for NodeAdmin {
                     .shard
                     .newest_engine_version(peer.id)
                     .unwrap_or_default(),
+                snapshot_received_bytes: 0,
+                snapshot_needed_bytes: 0,
             });
         }
         nodes.sort_by_key(|node| node.member.as_ref().map(|member| member.id));

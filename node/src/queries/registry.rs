@@ -15,8 +15,6 @@ use tokio::sync::{Notify, oneshot};
 
 /// Limits the waiting queries of all runs.
 const QUERIES_MAX: usize = 10_000;
-/// Limits their bytes.
-const BYTES_MAX: usize = 256 << 20;
 
 /// A query that a poll gets without a workflow task.
 #[derive(Debug, Clone)]
@@ -81,6 +79,8 @@ pub(super) struct Registry {
     /// A random number of the office, which is part of each query id. So a late answer to a query
     /// of another office matches no query here.
     office: u64,
+    /// Limits the bytes of the waiting queries.
+    bytes_max: usize,
 }
 
 /// A query and the receiver of its answer.
@@ -99,9 +99,13 @@ pub(super) struct Ticket {
 }
 
 impl Registry {
-    pub(super) fn new(office: u64) -> Self {
+    pub(super) fn new(office: u64, bytes_max: usize) -> Self {
         let state = Arc::default();
-        Self { state, office }
+        Self {
+            state,
+            office,
+            bytes_max,
+        }
     }
 
     /// Registers a query, unless too many wait.
@@ -115,8 +119,11 @@ impl Registry {
             return Err(Unavailable::Full(QUERIES_MAX, "waiting queries"));
         }
         let bytes = state.bytes + query.encoded_len();
-        if bytes > BYTES_MAX {
-            return Err(Unavailable::Full(BYTES_MAX >> 20, "MiB of waiting queries"));
+        if bytes > self.bytes_max {
+            return Err(Unavailable::Full(
+                self.bytes_max >> 20,
+                "MiB of waiting queries",
+            ));
         }
         state.bytes = bytes;
         state.next += 1;
@@ -311,6 +318,8 @@ mod tests {
     use super::*;
     use steadfast_engine::id::{NamespaceNumber, TaskKind};
 
+    const BYTES_MAX: usize = 256 << 20;
+
     fn run() -> RunRef {
         RunRef::workflow(NamespaceNumber(1), "w".into(), 1)
     }
@@ -326,7 +335,7 @@ mod tests {
             attempt: 1,
             claim,
         };
-        let registry = Registry::new(1);
+        let registry = Registry::new(1, BYTES_MAX);
         let mut query = registry.register(run(), WorkflowQuery::default()).unwrap();
         assert!(query.ticket.buffer(1));
         assert_eq!(registry.attach(&token(1)).len(), 1);
@@ -341,7 +350,7 @@ mod tests {
     /// query of another.
     #[test]
     fn an_answer_for_the_office_before_is_nobodys() {
-        let (before, now) = (Registry::new(1), Registry::new(2));
+        let (before, now) = (Registry::new(1, BYTES_MAX), Registry::new(2, BYTES_MAX));
         let old = before.register(run(), WorkflowQuery::default()).unwrap();
         let mut new = now.register(run(), WorkflowQuery::default()).unwrap();
         assert!(!now.respond(old.ticket.id(), QueryAnswer::Answered(None)));
@@ -352,7 +361,7 @@ mod tests {
 
     #[test]
     fn the_end_of_the_office_ends_its_queries() {
-        let registry = Registry::new(1);
+        let registry = Registry::new(1, BYTES_MAX);
         let mut query = registry.register(run(), WorkflowQuery::default()).unwrap();
         drop(registry);
         assert_eq!(
@@ -371,7 +380,7 @@ mod tests {
         for (query_args, fit, limit) in
             [(None, QUERIES_MAX, "10000"), (Some(large), 128, "256 MiB")]
         {
-            let registry = Registry::new(1);
+            let registry = Registry::new(1, BYTES_MAX);
             let query = WorkflowQuery {
                 query_args,
                 ..Default::default()

@@ -78,15 +78,14 @@ pub(super) mod tests {
     use std::path::Path;
     use std::sync::Arc;
     use steadfast_engine::ENGINE_VERSION;
-    use steadfast_engine::tables::grouping;
     use steadfast_storage::disk::SimulatedDisk;
     use steadfast_storage::state::{MemoryIndexFactory, StateStore};
 
     pub(in crate::shard) fn shard() -> Shard {
-        let (disk, index) = (SimulatedDisk::new(), MemoryIndexFactory::default());
+        let (disk, index) = (SimulatedDisk::new(), MemoryIndexFactory::new());
         let sizes = Sizes::default();
         let dir = Path::new("state");
-        let store = StateStore::open(Arc::new(disk), Arc::new(index), dir, sizes.state(grouping));
+        let store = StateStore::open(Arc::new(disk), Arc::new(index), dir, sizes.state());
         let (store, _) = store.expect("an empty disk");
         let parts = ShardParts {
             node_id: 1,

@@ -13,9 +13,13 @@ const DISK_CHECK_INTERVAL: Duration = Duration::from_secs(1);
 /// Interval while the disk is nearly full.
 const LOW_DISK_CHECK_INTERVAL: Duration = Duration::from_millis(100);
 
-/// Proposes marks by size and by age.
+/// Proposes marks by the size of the overlay, by the growth of the log, and by age.
 pub(super) async fn propose(core: &Core, office: &Office) {
+    let Some(raft) = core.raft() else { return };
     let mut proposed: Option<Instant> = None;
+    // The end of the log when this loop last proposed a mark.
+    let mut proposed_after = 0;
+    let durable = core.store.durable();
     loop {
         sleep(CHECK_INTERVAL).await;
         let changed = core.store.counters().overlay_records > 0;
@@ -24,11 +28,18 @@ pub(super) async fn propose(core: &Core, office: &Office) {
         // mark.
         let marked = core.store.marked_at().max(proposed);
         let is_old = marked.is_none_or(|marked| marked.elapsed() >= core.sizes.mark_every);
-        let due = core.store.active_bytes() >= core.sizes.mark_bytes || changed && is_old;
+        let is_large = core.store.active_bytes() >= core.sizes.mark_bytes;
+        // Large entries that overwrite one record leave the overlay small, but a restart replays
+        // them all.
+        let mark = durable.borrow().position.map_or(0, |mark| mark.index);
+        let is_long =
+            raft.log_bytes_after(mark.max(proposed_after)) >= core.sizes.mark_bytes as u64;
+        let due = is_large || is_long || changed && is_old;
         // If too many overlays are frozen, the keeper is behind, and another mark would stop apply.
         if due && !core.store.frozen_full() {
             office.propose_mark();
             proposed = Some(Instant::now());
+            proposed_after = raft.progress().last_log.unwrap_or(0);
         }
     }
 }

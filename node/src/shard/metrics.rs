@@ -32,7 +32,15 @@ pub(super) fn render(core: &Core, page: &mut Page) {
     if let Ok(runs) = quarantine::list(&core.view(), 0, QUARANTINED_MAX) {
         page.gauge("quarantined_executions", runs.len() as u64);
     }
+    page.gauge("memory_budget_bytes", core.sizes.memory_bytes);
     let state = core.store.counters();
+    page.gauge("state_files", state.files);
+    page.gauge("state_file_bytes", state.file_bytes);
+    page.gauge("state_live_bytes", state.live_bytes);
+    page.gauge("state_cached_bytes", state.cache_bytes);
+    page.counter("state_pages_read_total", state.pages_read);
+    page.counter("state_page_bytes_read_total", state.page_bytes_read);
+    page.counter("index_scans_total", state.index_scans);
     page.gauge("overlay_records", state.overlay_records);
     page.gauge("overlay_bytes", state.overlay_bytes);
     page.gauge("frozen_overlays", state.frozen);

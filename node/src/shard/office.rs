@@ -18,6 +18,7 @@ use crate::batch::BatchJobs;
 use crate::matching::Matching;
 use crate::outbox::Outbox;
 use crate::queries::Queries;
+use crate::sizes::Sizes;
 use crate::timers::Alarm;
 use crate::workers::Workers;
 use std::sync::Arc;
@@ -51,7 +52,7 @@ pub(crate) struct Office {
 
 impl Office {
     /// Creates an office and the receiver of its proposer's queue.
-    pub(super) fn new(id: u64) -> (Self, mpsc::UnboundedReceiver<Queued>) {
+    pub(super) fn new(id: u64, sizes: &Sizes) -> (Self, mpsc::UnboundedReceiver<Queued>) {
         let (queue, queued) = mpsc::unbounded_channel();
         let office = Self {
             id,
@@ -59,11 +60,11 @@ impl Office {
             pending: Pending::default(),
             queue,
             matching: Matching::new(),
-            queries: Queries::new(id),
+            queries: Queries::new(id, sizes.query_bytes),
             alarm: Alarm::default(),
             outbox: Outbox::default(),
             batch_jobs: BatchJobs::default(),
-            workers: Workers::default(),
+            workers: Workers::new(sizes.worker_bytes),
             serves: AtomicBool::new(false),
             resigning: AtomicBool::new(false),
             renewal: Notify::new(),
@@ -99,7 +100,7 @@ impl Core {
     /// all open work of earlier entries, whose effects reached no office. The state does not show
     /// which tasks never reached their workers, so this call returns those tasks to their queues.
     pub(super) fn take_office(&self) -> (Arc<Office>, mpsc::UnboundedReceiver<Queued>) {
-        let (office, queued) = Office::new(self.entropy.number());
+        let (office, queued) = Office::new(self.entropy.number(), &self.sizes);
         let office = Arc::new(office);
         self.office.store(Some(office.clone()));
         for token in self.deliveries.returned() {

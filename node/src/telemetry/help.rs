@@ -30,7 +30,7 @@ const HELP: &[(&str, &str)] = &[
         "Connections reset because their port was at its limit",
     ),
     ("delta_bytes_total", "Bytes written into delta files"),
-    ("deltas", "Delta files of the state"),
+    ("deltas", "Layers of the state above its base"),
     ("deltas_written_total", "Delta files written"),
     (
         "digest_mismatches_total",
@@ -53,6 +53,7 @@ const HELP: &[(&str, &str)] = &[
     ("index_bytes_total", "Bytes written into the index"),
     ("index_deletes_total", "Records deleted from the index"),
     ("index_puts_total", "Records written into the index"),
+    ("index_scans_total", "Scans that the index has answered"),
     ("last_log_index", "The last entry of this node's log"),
     ("leader", "1 if this node leads a majority, else 0"),
     ("log_appends_total", "Appends to the log"),
@@ -67,6 +68,7 @@ const HELP: &[(&str, &str)] = &[
         "Bytes that wait to be written into the log",
     ),
     ("log_segments", "Files of the log"),
+    ("memory_budget_bytes", "The memory budget of this node"),
     (
         "merge_bytes_total",
         "Bytes written while merging state files",
@@ -75,7 +77,7 @@ const HELP: &[(&str, &str)] = &[
         "merge_lacking_bytes",
         "Bytes that the disk lacks for a merge of state files that is due",
     ),
-    ("merges_total", "Merges of state files"),
+    ("merges_total", "Finished merges of state files"),
     (
         "mutation_steps_max",
         "The most steps of work that one mutation has done",
@@ -144,6 +146,24 @@ const HELP: &[(&str, &str)] = &[
         "Total duration of calls by method and gRPC code",
     ),
     ("rpcs_total", "Calls by method and gRPC code"),
+    (
+        "state_cached_bytes",
+        "Bytes of pages of state files in memory",
+    ),
+    ("state_file_bytes", "Bytes of the files of the state"),
+    ("state_files", "Files of the state"),
+    (
+        "state_live_bytes",
+        "Bytes of the live records in the files of the state, before compression",
+    ),
+    (
+        "state_page_bytes_read_total",
+        "Bytes of pages of state files read from disk, except for merges and checks",
+    ),
+    (
+        "state_pages_read_total",
+        "Pages of state files read from disk, except for merges and checks",
+    ),
     (
         "states_differ",
         "Nodes whose state differs from that of the majority",

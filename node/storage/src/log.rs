@@ -185,6 +185,19 @@ impl Log {
         self.handle.shared.lock().last()
     }
 
+    /// Returns the bytes that the entries after `index` take on disk.
+    pub fn bytes_after(&self, index: u64) -> u64 {
+        self.handle.shared.lock().entries.bytes_after(index)
+    }
+
+    /// Returns the last entry to purge so that the entries up to `index` take at most `keep_bytes`,
+    /// or `None` when they fit. Only whole segments free space, so the result is the end of a
+    /// segment, unless that end lies after `index`.
+    pub fn purge_point(&self, index: u64, keep_bytes: u64) -> Option<u64> {
+        let inner = self.handle.shared.lock();
+        inner.entries.purge_point(index, keep_bytes)
+    }
+
     /// Returns the bytes of requests that are not durable yet. The log accepts requests faster than
     /// the disk can write, so the caller must limit new work by this number.
     pub fn queued_bytes(&self) -> u64 {

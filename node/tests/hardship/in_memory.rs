@@ -103,6 +103,34 @@ async fn a_node_whose_disk_is_85_percent_full_serves_and_restarts_while_a_merge_
     node.stop().await;
 }
 
+#[tokio::test(start_paused = true)]
+async fn large_entries_that_leave_the_state_small_cause_marks_and_purges() {
+    let mut environment = environment();
+    environment.sizes.mark_every = Duration::from_secs(86_400);
+    environment.sizes.mark_bytes = 1 << 20;
+    environment.sizes.keep_bytes = 1 << 20;
+    environment.sizes.segment_bytes = 256 << 10;
+    let node = leader(&environment).await;
+    // Each repeat is an entry of the log, but starts nothing.
+    let mut request = start_request(1, 100_000);
+    request.request_id = "the same".into();
+    let service = steadfast::api::services(node.shard().clone());
+    for _ in 0..100 {
+        let request = tonic::Request::new(request.clone());
+        service.start_workflow_execution(request).await.unwrap();
+        sleep(Duration::from_millis(100)).await;
+    }
+    eventually("a short log", async || {
+        node.raft().log_bytes_after(0) <= 2 << 20
+    })
+    .await;
+    assert!(node.raft().progress().purged > Some(50));
+    let marks = metric(&node, "steadfast_deltas_written_total");
+    assert!(marks < 15, "{marks} marks for 10 MB");
+    assert_eq!(metric(&node, "steadfast_memory_budget_bytes"), 1 << 30);
+    node.stop().await;
+}
+
 /// What the snapshot lanes have carried.
 #[derive(Debug, Default)]
 struct Carried {
@@ -166,7 +194,7 @@ async fn a_node_joins_under_load_over_a_link_that_breaks_and_gets_each_byte_once
     let mut load = async || {
         started += 1;
         assert!(started < 6_000, "the new node does not catch up");
-        start_workflow(&old, started, 100).await;
+        start_workflow(&old, started, 1_200).await;
         sleep(Duration::from_millis(10)).await;
     };
     while old.raft().progress().purged.is_none() {

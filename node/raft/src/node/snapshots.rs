@@ -4,31 +4,72 @@ use super::RaftNode;
 use crate::handshake::Target;
 use crate::membership::MembershipError;
 use crate::peer::NodeId;
+use crate::snapshot_receive::SnapshotProgress;
 use crate::transport::LinkError;
 use openraft::async_runtime::WatchReceiver;
 use std::collections::BTreeSet;
 use std::time::Duration;
+use tokio::time::{sleep, timeout};
 
 /// A delayed purge looks this often whether it may go on.
 const HOLD_CHECK_INTERVAL: Duration = Duration::from_millis(500);
+/// A purge waits this long until Raft knows its snapshot. Raft asks the state machine, which may be
+/// busy.
+const SNAPSHOT_KNOWN_LIMIT: Duration = Duration::from_secs(10);
 
 impl RaftNode {
     /// Tells Raft that a snapshot up to `index` is durable. Raft may then purge the log up to this
     /// index, except for the entries that it keeps for followers that were away. Waits while
     /// the log is held for a peer that catches up from an older snapshot.
     pub async fn snapshot_durable(&self, index: u64) -> Result<(), MembershipError> {
-        if self.progress().snapshot.is_some_and(|known| known >= index) {
+        let trigger = self.inner.raft.trigger();
+        let stopped = |_| MembershipError::Stopped;
+        if self.progress().snapshot < Some(index) {
+            self.wait_for_holds().await;
+            // Raft then purges by the number of entries.
+            trigger.snapshot().await.map_err(stopped)?;
+        }
+        let Some(upto) = self.purge_point(index) else {
             return Ok(());
-        }
-        while self.holds_log() {
-            tokio::time::sleep(HOLD_CHECK_INTERVAL).await;
-        }
-        self.inner
-            .raft
-            .trigger()
-            .snapshot()
+        };
+        // Raft never purges beyond the snapshot that it knows, and does not remember the rest of a
+        // request. So a rebuild keeps its entries: Raft learns of no snapshot while one runs.
+        if timeout(SNAPSHOT_KNOWN_LIMIT, self.wait_for_snapshot(index))
             .await
-            .map_err(|_| MembershipError::Stopped)
+            .is_err()
+        {
+            tracing::debug!(index, "the purge by bytes waits for the next snapshot");
+        }
+        self.wait_for_holds().await;
+        // A leader postpones the purge while it sends these entries.
+        trigger.purge_log(upto).await.map_err(stopped)
+    }
+
+    /// Returns the bytes of the log's entries after `index`.
+    pub fn log_bytes_after(&self, index: u64) -> u64 {
+        self.inner.network.holds.log().bytes_after(index)
+    }
+
+    /// Returns the progress of the snapshot that this node receives now.
+    pub fn receiving(&self) -> Option<SnapshotProgress> {
+        self.inner.inbound.receiving()
+    }
+
+    /// Returns the last entry that exceeds `keep_bytes` behind a snapshot up to `index`.
+    fn purge_point(&self, index: u64) -> Option<u64> {
+        let log = self.inner.network.holds.log();
+        log.purge_point(index, self.inner.options.keep_bytes)
+    }
+
+    async fn wait_for_snapshot(&self, index: u64) {
+        let mut metrics = self.inner.raft.metrics();
+        while self.progress().snapshot < Some(index) && metrics.changed().await.is_ok() {}
+    }
+
+    async fn wait_for_holds(&self) {
+        while self.holds_log() {
+            sleep(HOLD_CHECK_INTERVAL).await;
+        }
     }
 
     /// Limits how much the log grows for a peer that catches up, for a disk that has little room.
@@ -44,7 +85,8 @@ impl RaftNode {
         };
         // Raft takes the newest snapshot, which may be as new as the last applied entry.
         let applied = self.progress().applied.unwrap_or(0);
-        let purged = applied.saturating_sub(self.inner.options.keep_entries);
+        let by_entries = applied.saturating_sub(self.inner.options.keep_entries);
+        let purged = by_entries.max(self.purge_point(applied).unwrap_or(0));
         self.inner.network.holds.delays_purge(purged, &followers)
     }
 

@@ -1,7 +1,9 @@
 //! Tests the purging of the log, and followers that catch up from a snapshot.
 
 use crate::cluster::{PATIENCE, eventually, leader, three};
+use crate::memory::Memory;
 use crate::replicate::propose_all;
+use steadfast_raft::RaftNode;
 use tokio::time::timeout;
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -105,4 +107,63 @@ async fn a_damaged_snapshot_ends_who_sends_it_and_not_who_receives_it() {
     sender.kill().await;
     node.applied(last).await;
     assert_eq!(node.values().len(), 2000);
+}
+
+/// Proposes 200 entries of 1,000 bytes, and returns the last index.
+async fn propose_200_kb(node: &RaftNode) -> u64 {
+    let mut last = 0;
+    for _ in 0..200 {
+        last = node.propose(&[7; 1000]).await.unwrap();
+    }
+    last
+}
+
+#[tokio::test(start_paused = true)]
+async fn each_node_keeps_only_so_many_bytes_behind_its_snapshot() {
+    let memory = Memory::three(11, |options| options.keep_bytes = 100_000).await;
+    let last = propose_200_kb(&memory.leader(None).await.node).await;
+    for node in &memory.nodes {
+        node.applied(last).await;
+        let mark = node.machine.mark().unwrap();
+        node.node.snapshot_durable(mark.index).await.unwrap();
+        eventually("the log is purged", async || node.node.progress().purged).await;
+        let kept = node.node.log_bytes_after(0);
+        assert!((1..=100_000).contains(&kept), "{kept} bytes are kept");
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_node_that_receives_a_snapshot_shows_its_progress_and_delays_a_purge_by_bytes() {
+    let memory = Memory::three(12, |options| {
+        options.keep_bytes = 20_000;
+        options.snapshot_rate = 20 << 10;
+    })
+    .await;
+    let first = memory.leader(None).await;
+    let away = memory.follower(first.node.id());
+    memory.isolate(away.node.id());
+    propose_200_kb(&first.node).await;
+    propose_200_kb(&first.node).await;
+    let sent = first.machine.mark().unwrap().index;
+    first.node.snapshot_durable(sent).await.unwrap();
+    eventually("the log is purged", async || first.node.progress().purged).await;
+    memory.network.heal();
+    let progress = eventually("a part has arrived", async || {
+        away.node.receiving().filter(|now| now.received_bytes > 0)
+    })
+    .await;
+    assert_eq!(progress.needed_bytes, 400 * (4 + 1000));
+    assert!(progress.received_bytes < progress.needed_bytes);
+
+    let last = propose_200_kb(&first.node).await;
+    let newer = first.machine.mark().unwrap().index;
+    first.node.snapshot_durable(newer).await.unwrap();
+    eventually("the held log is purged", async || {
+        first.node.progress().purged.filter(|purged| *purged > sent)
+    })
+    .await;
+    away.applied(last).await;
+    let received = away.machine.durable.lock().unwrap().received;
+    assert_eq!(received, 400 * (4 + 1000), "one snapshot is enough");
+    assert_eq!(away.node.receiving(), None);
 }

@@ -24,7 +24,7 @@ pub(super) fn show(survey: &Survey, output: Output) -> Result<(), Failure> {
         answer.cluster_id, answer.term, answer.engine_version
     ));
     say("node  role       applied   committed  reachable  version  engine up to");
-    for node in answer.nodes {
+    for node in &answer.nodes {
         let reachable = if node.reachable { "yes" } else { "no" };
         say(&format!(
             "{:<4}  {:<9}  {:<8}  {:<9}  {reachable:<9}  {:<7}  {}",
@@ -36,8 +36,20 @@ pub(super) fn show(survey: &Survey, output: Output) -> Result<(), Failure> {
             node.newest_engine_version
         ));
     }
+    let transfers = answer.nodes.iter().filter_map(snapshot_line);
+    transfers.for_each(|line| say(&line));
     survey.problems().iter().for_each(|problem| say(problem));
     Ok(())
+}
+
+/// Describes the progress of a node that receives a snapshot.
+fn snapshot_line(node: &NodeAnswer) -> Option<String> {
+    let (received, needed) = (node.snapshot_received_bytes, node.snapshot_needed_bytes);
+    let percent = received.saturating_mul(100).checked_div(needed)?;
+    Some(format!(
+        "node {} receives a snapshot: {received} of {needed} bytes ({percent} %)",
+        node.id
+    ))
 }
 
 /// Prints the verdict. Fails if the cluster does not serve, and with `strict` at any problem.
@@ -102,6 +114,8 @@ fn answer_of(survey: &Survey) -> StatusAnswer {
             reachable: own.is_some(),
             version: node.version.clone(),
             newest_engine_version: node.newest_engine_version,
+            snapshot_received_bytes: node.snapshot_received_bytes,
+            snapshot_needed_bytes: node.snapshot_needed_bytes,
         });
     }
     StatusAnswer {
@@ -110,5 +124,23 @@ fn answer_of(survey: &Survey) -> StatusAnswer {
         term: status.term,
         engine_version: status.engine_version,
         nodes,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_a_node_that_receives_a_snapshot_gets_a_line() {
+        let older = serde_json::json!({
+            "id": 3, "role": "learner", "applied": 0, "committed": 0, "reachable": true,
+            "version": "0.1.0", "newest_engine_version": 2,
+        });
+        let mut node: NodeAnswer = serde_json::from_value(older).unwrap();
+        assert_eq!(snapshot_line(&node), None);
+        (node.snapshot_received_bytes, node.snapshot_needed_bytes) = (50, 200);
+        let line = "node 3 receives a snapshot: 50 of 200 bytes (25 %)";
+        assert_eq!(snapshot_line(&node).as_deref(), Some(line));
     }
 }

@@ -1,6 +1,7 @@
 //! The location of each entry: in memory, in the queue to the disk, or on disk.
 
 use super::LogEntry;
+use super::record::{ENTRY_BYTES, HEADER_BYTES};
 use crate::position::Position;
 use bytes::Bytes;
 use std::collections::VecDeque;
@@ -24,6 +25,22 @@ pub(super) struct Slot {
     pub(super) leader: u64,
     pub(super) location: Location,
     pub(super) payload_bytes: u32,
+    /// The bytes of all earlier entries on disk, counted from any start. Only differences matter.
+    bytes_before: u64,
+}
+
+impl Slot {
+    /// As `bytes_before`, but with this entry.
+    fn bytes_through(&self) -> u64 {
+        self.bytes_before + (HEADER_BYTES + ENTRY_BYTES) as u64 + u64::from(self.payload_bytes)
+    }
+
+    fn segment(&self) -> Option<u32> {
+        match self.location {
+            Location::Queued(_) => None,
+            Location::Written { segment, .. } => Some(segment),
+        }
+    }
 }
 
 /// The entries of the log, without gaps. The payloads of the newest entries are in memory.
@@ -99,11 +116,13 @@ impl Entries {
             "entries follow each other without a gap"
         );
         self.first.get_or_insert(position.index);
+        let bytes_before = self.slots.back().map_or(0, Slot::bytes_through);
         self.slots.push_back(Slot {
             term: position.term,
             leader: position.leader,
             location,
             payload_bytes: u32::try_from(payload.len()).expect("an append is bounded"),
+            bytes_before,
         });
         self.payload_bytes += payload.len() as u64 + PAYLOAD_OVERHEAD;
         self.payloads.push_back(payload);
@@ -171,6 +190,41 @@ impl Entries {
         }
     }
 
+    /// Returns the number of slots up to and including `index`.
+    fn count_through(&self, index: u64) -> usize {
+        let first = self.first.unwrap_or(0);
+        let count = index.saturating_add(1).saturating_sub(first);
+        count.min(self.slots.len() as u64) as usize
+    }
+
+    /// See [`super::Log::bytes_after`].
+    pub(super) fn bytes_after(&self, index: u64) -> u64 {
+        let next = self.slots.get(self.count_through(index));
+        next.zip(self.slots.back())
+            .map_or(0, |(next, last)| last.bytes_through() - next.bytes_before)
+    }
+
+    /// See [`super::Log::purge_point`].
+    pub(super) fn purge_point(&self, index: u64, keep_bytes: u64) -> Option<u64> {
+        let count = self.count_through(index);
+        let end = self.slots.get(count.checked_sub(1)?)?.bytes_through();
+        let kept_from = end.saturating_sub(keep_bytes);
+        let excess = self
+            .slots
+            .partition_point(|slot| slot.bytes_before < kept_from);
+        let segment = self.slots.get(excess.checked_sub(1)?)?.segment();
+        // Written entries come before queued ones, and their segments ascend.
+        let whole = self
+            .slots
+            .partition_point(|slot| slot.segment().is_some() && slot.segment() <= segment);
+        let purged = if (excess..=count).contains(&whole) {
+            whole
+        } else {
+            excess
+        };
+        Some(self.first? + purged as u64 - 1)
+    }
+
     /// Returns the slot of an entry, and its payload when that is in memory.
     pub(super) fn get(&self, index: u64) -> Option<(Slot, Option<&Bytes>)> {
         let at = usize::try_from(index.checked_sub(self.first?)?).ok()?;
@@ -227,6 +281,45 @@ mod tests {
             offset: 200,
         };
         assert_eq!(entries.get(0).unwrap().0.location, written);
+    }
+
+    /// The bytes of an [`entry`] on disk.
+    const RECORD: u64 = (HEADER_BYTES + ENTRY_BYTES + 36) as u64;
+
+    /// Returns the entries 10 to 49 in segments of ten.
+    fn four_segments() -> Entries {
+        let mut entries = Entries::new(None, 0);
+        for index in 10..50 {
+            let LogEntry { position, payload } = entry(1, index);
+            entries.push_written(position, payload, (index as u32 / 10, 0));
+        }
+        entries
+    }
+
+    #[test]
+    fn a_purge_by_bytes_takes_whole_segments_and_never_passes_its_index() {
+        let entries = four_segments();
+        let point = |index, kept| entries.purge_point(index, kept * RECORD);
+        assert_eq!(point(44, 35), None);
+        assert_eq!(point(44, 34), Some(19));
+        assert_eq!(point(44, 25), Some(19));
+        assert_eq!(point(44, 24), Some(29));
+        assert_eq!(point(44, 2), Some(42), "later entries need this segment");
+        assert_eq!(point(44, 0), Some(44));
+        assert_eq!(point(9, 0), None);
+    }
+
+    #[test]
+    fn bytes_are_counted_over_purges_and_truncations() {
+        let mut entries = four_segments();
+        assert_eq!(entries.bytes_after(44), 5 * RECORD);
+        entries.purge(19);
+        entries.truncate_after(Some(39));
+        entries.push_queued(&entry(2, 40));
+        assert_eq!(entries.bytes_after(0), 21 * RECORD);
+        assert_eq!(entries.bytes_after(40), 0);
+        assert_eq!(entries.purge_point(40, 20 * RECORD), Some(29));
+        assert_eq!(entries.purge_point(40, 0), Some(40));
     }
 
     #[test]

@@ -284,3 +284,21 @@ async fn on_a_task_answers_come_after_the_latency() {
     drop(log);
     task.await.unwrap();
 }
+
+#[test]
+fn a_purge_by_bytes_leaves_no_more_than_these_bytes_on_disk() {
+    let disk = SimulatedDisk::new();
+    let (running, _) = Running::start(&disk, small());
+    for index in 0..100 {
+        running.append(vec![entry(1, index, 1000)]).unwrap();
+    }
+    running.stop();
+    let (running, _) = Running::start(&disk, small());
+    let upto = running.log.purge_point(99, 10_000).unwrap();
+    running.log.purge(position(1, upto));
+    assert!((5_000..=10_000).contains(&running.log.bytes_after(0)));
+    running.vote(b"makes the purge durable").unwrap();
+    running.stop();
+    // Three segments of three entries, and at most two that were begun later.
+    assert!(segments(&disk).len() <= 5, "{:?}", segments(&disk));
+}

@@ -14,7 +14,6 @@ mod log_model;
 mod model;
 pub mod report;
 mod reporting_disk;
-mod reporting_index;
 mod run;
 mod state_model;
 mod story;

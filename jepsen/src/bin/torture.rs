@@ -26,9 +26,6 @@ struct Arguments {
     /// Plant this bug, and succeed only if it is found
     #[arg(long, value_parser = bug)]
     plant: Option<Bug>,
-    /// Keep sled after a power cut, which no node does
-    #[arg(long)]
-    believe_sled: bool,
     /// Show whether this machine can cut the power of a disk
     #[arg(long)]
     list: bool,
@@ -108,7 +105,6 @@ fn perform(arguments: &Arguments) -> Result<bool, String> {
         seed,
         out: out.clone(),
         arguments: planted.unwrap_or_default(),
-        believe_sled: arguments.believe_sled,
     };
     let outcome = run(&options, say).map_err(|trouble| trouble.to_string())?;
     say(&outcome.tally.to_string());

@@ -30,7 +30,7 @@ const LATE: Duration = Duration::from_secs(90);
 const LOOK: Duration = Duration::from_millis(100);
 /// The time limit for filling the cluster with data.
 const FILLED_WITHIN: Duration = Duration::from_secs(900);
-/// The disk size relative to the data: room for a base file, the next base file, deltas, and sled.
+/// The disk size relative to the data: room for the log, the state files and a merge.
 const DISK_FACTOR: u64 = 6;
 /// Tells libfaketime to show the true wall clock.
 const RIGHT: &str = "+0";

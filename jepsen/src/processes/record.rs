@@ -47,8 +47,8 @@ pub(super) struct Record {
 /// Texts that a panic leaves in a node's log.
 const PANICS: [&str; 2] = ["panicked at", "a bug, please report it"];
 
-/// Texts of allowed panics. Sled's threads panic when a disk fails, and the node then stops in an
-/// orderly way.
+/// Texts of allowed panics. Sled's threads panic when a disk fails, and the node
+/// continues without sled.
 const FAILING_DISK: [&str; 3] = [
     "Input/output error",
     "No space left on device",

@@ -20,24 +20,24 @@ pub(super) async fn read(
     caller: &Caller,
     evidence: &mut Evidence,
 ) -> Result<(), Violation> {
-    for (id, view) in converged(nemesis).await? {
-        let replica = Replica::read(id, &view)?;
+    for (replica, view) in converged(nemesis).await? {
         // Equal states need only one check.
         let mut before = evidence.replicas.iter();
         if !before.any(|before| before.records == replica.records) {
-            unsound(id, &view, evidence)?;
+            unsound(replica.node, &view, evidence)?;
         }
         evidence.replicas.push(replica);
     }
     for (id, shard) in nemesis.cluster().nodes().shards_by_id() {
-        // A removed node may still run. Its state must be sound, too.
-        if evidence.replicas.iter().all(|replica| replica.node != id) {
+        // A removed node may still run. Its state must be sound, too, unless its disk is damaged.
+        if evidence.replicas.iter().all(|replica| replica.node != id) && !nemesis.is_damaged(id) {
             unsound(id, &shard.view(), evidence)?;
         }
     }
     evidence.situations = nemesis.met.clone();
     situation::count_situations(&evidence.journal, &mut evidence.situations);
-    let Some(shard) = nemesis.cluster().nodes().shards().into_iter().next() else {
+    let mut shards = nemesis.cluster().nodes().shards_by_id().into_iter();
+    let Some((_, shard)) = shards.find(|(id, _)| !nemesis.is_damaged(*id)) else {
         return Err(Violation::new("nodes_run", "no node runs"));
     };
     let view = shard.view();
@@ -57,7 +57,8 @@ pub(super) async fn read_unended(
 ) -> Result<bool, Violation> {
     let furthest = || {
         let nodes = nemesis.cluster().nodes().shards_by_id().into_iter();
-        let views = nodes.map(|(id, shard)| (id, shard.view()));
+        let intact = nodes.filter(|(id, _)| !nemesis.is_damaged(*id));
+        let views = intact.map(|(id, shard)| (id, shard.view()));
         views.max_by_key(|(_, view)| view.applied())
     };
     for _ in 0..LISTS {
@@ -92,8 +93,26 @@ fn runs(view: &View, rows: Vec<Row>, evidence: &mut Evidence) -> Result<(), Viol
     Ok(())
 }
 
+/// Reads all records of each view. Returns `None` if a read finds the damage of a disk:
+/// that node must stop, and a new one replaces it.
+fn read_replicas(
+    nemesis: &Nemesis,
+    views: &[(u64, View)],
+) -> Result<Option<Vec<(Replica, View)>>, Violation> {
+    let mut replicas = Vec::new();
+    for (id, view) in views {
+        match Replica::read(*id, view) {
+            Err(_) if nemesis.is_damaged(*id) => return Ok(None),
+            replica => replicas.push((replica?, view.clone())),
+        }
+    }
+    // Of equal states only the first is read again, so it should be on an intact disk.
+    replicas.sort_by_key(|(replica, _)| nemesis.is_damaged(replica.node));
+    Ok(Some(replicas))
+}
+
 /// Waits until all replicas have applied the same entries, and returns their states.
-async fn converged(nemesis: &mut Nemesis) -> Result<Vec<(u64, View)>, Violation> {
+async fn converged(nemesis: &mut Nemesis) -> Result<Vec<(Replica, View)>, Violation> {
     let until = Instant::now() + CONVERGE;
     loop {
         nemesis
@@ -111,8 +130,9 @@ async fn converged(nemesis: &mut Nemesis) -> Result<Vec<(u64, View)>, Violation>
             && views
                 .windows(2)
                 .all(|two| two[0].1.applied() == two[1].1.applied())
+            && let Some(replicas) = read_replicas(nemesis, &views)?
         {
-            return Ok(views);
+            return Ok(replicas);
         }
         if Instant::now() >= until {
             let applied: Vec<_> = views

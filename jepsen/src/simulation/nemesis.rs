@@ -194,6 +194,11 @@ impl Nemesis {
         self.check_cluster().await
     }
 
+    /// Returns whether a node's disk has wrong data, or will have.
+    pub(super) fn is_damaged(&self, id: u64) -> bool {
+        self.sick.get(&id) == Some(&Ailment::Damaged)
+    }
+
     fn random_duration(&mut self, mean: Duration) -> Duration {
         mean.mul_f64(2.0 * self.chance.random::<f64>())
     }
@@ -317,7 +322,7 @@ impl Nemesis {
             return Ok(());
         };
         self.trace.line(|| format!("{id} does not start: {error}"));
-        if self.sick.get(&id) == Some(&Ailment::Damaged) {
+        if self.is_damaged(id) {
             return self.replace_damaged_node(id).await;
         }
         let what = format!("node {id} does not start: {error}");

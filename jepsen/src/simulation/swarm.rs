@@ -3,8 +3,8 @@
 
 use super::Conditions;
 use crate::workload::Habits;
-use rand::Rng;
 use rand::seq::IndexedRandom;
+use rand::{Rng, SeedableRng};
 use rand_chacha::ChaCha8Rng;
 use std::time::Duration;
 use steadfast::sizes::Sizes;
@@ -152,6 +152,23 @@ fn sizes(chance: &mut ChaCha8Rng) -> Sizes {
         mark_every: millis(chance, 2_000, 15_000),
         merge_min_bytes: chance.random_range(8 << 10..256 << 10),
         merge_max_deltas: chance.random_range(4..12),
+        ..small_files(segment_bytes, sizes)
+    }
+}
+
+/// Draws the sizes of pages, files and caches, so that a small state has many of each. They have their
+/// own generator, so that a change here leaves the faults of each seed as they are.
+fn small_files(seed: u64, sizes: Sizes) -> Sizes {
+    let mut chance = ChaCha8Rng::seed_from_u64(seed);
+    Sizes {
+        keep_bytes: chance.random_range(8 << 10..512 << 10),
+        page_bytes: chance.random_range(256..1_024),
+        large_bytes: chance.random_range(128..1_024),
+        // Smaller files make a seed slow, because each file of a merge saves the manifest.
+        file_bytes: chance.random_range(4 << 10..16 << 10),
+        cache_bytes: chance.random_range(8 << 10..512 << 10),
+        dead_range_records: chance.random_range(2..=8),
+        index_records: chance.random_range(2..32),
         ..sizes
     }
 }

@@ -5,7 +5,6 @@ mod work;
 
 use super::report::{FoundLog, FoundState, Report};
 use super::reporting_disk::ReportingDisk;
-use super::reporting_index::ReportingIndexFactory;
 use super::story::{self, Text};
 use parking_lot::Mutex;
 use std::collections::BTreeSet;
@@ -24,7 +23,7 @@ use steadfast_storage::state::{
 };
 use work::Work;
 
-/// The size of sled's cache. It is smaller than the state, so that sled must read its files.
+/// The size of sled's cache.
 const SLED_CACHE_BYTES: u64 = 1 << 20;
 
 /// The parameters of one life.
@@ -91,9 +90,13 @@ fn log_options() -> LogOptions {
 
 fn state_options() -> StateOptions {
     StateOptions {
-        block_bytes: 1_000,
-        index_block_bytes: 2_000,
-        batch_records: 8,
+        indexed: story::INDEXED,
+        index_records: 32,
+        page_bytes: 400,
+        large_bytes: 1_000,
+        file_bytes: 16 << 10,
+        cache_bytes: 32 << 10,
+        dead_range_records: 2,
         merge_min_bytes: 40_000,
         merge_max_deltas: 9,
         ..StateOptions::new(story::grouping)
@@ -132,15 +135,13 @@ impl Open {
         let (log, writer, recovered) =
             Log::open(disk.clone(), &directory.log_dir(), log_options())?;
         tell_log(voice, &log, &recovered)?;
-        let sled = SledIndexFactory::new(SLED_CACHE_BYTES);
-        let index = Arc::new(ReportingIndexFactory::new(sled, voice.clone()));
+        let index = Arc::new(SledIndexFactory::new(SLED_CACHE_BYTES));
         let (store, keeper) =
-            StateStore::open(disk, index.clone(), &directory.state_dir(), state_options())?;
+            StateStore::open(disk, index, &directory.state_dir(), state_options())?;
         let mut found = FoundState {
             mark: store.durable().borrow().mark,
             index: index_of(store.applied()),
             meta: story::hash(&store.meta()),
-            believed: index.believed(),
             ..FoundState::default()
         };
         found.took_ms = u64::try_from(began.elapsed().as_millis()).unwrap_or(u64::MAX);
@@ -249,7 +250,8 @@ fn tell_log(voice: &ReportWriter, log: &Log, recovered: &Recovered) -> Result<()
     Ok(())
 }
 
-/// Reports all records of a view. First checks that forward scans, backward scans and gets agree.
+/// Reports all records of a view. First checks that forward scans, backward scans, scans of the
+/// index and gets agree.
 fn tell_records(voice: &ReportWriter, view: &View<Text>) -> Result<(), LifeError> {
     let all = |reverse| view.scan(Bound::Unbounded, Bound::Unbounded, usize::MAX, reverse);
     let records = all(false)?;
@@ -259,6 +261,18 @@ fn tell_records(voice: &ReportWriter, view: &View<Text>) -> Result<(), LifeError
         return Err(LifeError::Wrong(
             "a scan backwards shows other records".into(),
         ));
+    }
+    for prefix in story::INDEXED {
+        let found = view.scan(
+            Bound::Included(*prefix),
+            Bound::Unbounded,
+            usize::MAX,
+            false,
+        )?;
+        if found[..] != records[records.partition_point(|(key, _)| key[..] < **prefix)..] {
+            let what = format!("a scan from {prefix:?} shows other records");
+            return Err(LifeError::Wrong(what));
+        }
     }
     for (key, value) in records {
         if view.get(&key)?.as_ref() != Some(&value) {
@@ -298,6 +312,9 @@ fn apply_entry(
     if story::is_mark(index) {
         if !store.wait_for_room() {
             return Err(LifeError::Wrong("the keeper of the state has ended".into()));
+        }
+        if index >= story::FORMAT_RAISED_AT {
+            store.raise_format();
         }
         store.mark(story::meta(term, index));
     }

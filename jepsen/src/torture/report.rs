@@ -139,14 +139,12 @@ pub struct FoundState {
     pub mark: u64,
     /// The index of the mark's entry, or 0 before the first mark.
     pub index: u64,
-    /// The digest in the index.
+    /// The digest that was updated with each change.
     pub digest: u128,
     /// The digest computed from the files.
     pub recomputed: u128,
     /// The hash of the data that was stored with the mark.
     pub meta: u64,
-    /// Whether sled was used without a rebuild.
-    pub believed: bool,
     /// How long it took to open the log and the state, in milliseconds.
     pub took_ms: u64,
 }
@@ -158,7 +156,7 @@ pub struct Counts {
     pub segments: u64,
     /// Written delta files.
     pub deltas: u64,
-    /// Files merged from others: bases, and deltas made of deltas.
+    /// Finished merges.
     pub merges: u64,
     /// Records written to sled or deleted there.
     pub sled_writes: u64,
@@ -221,11 +219,10 @@ impl fmt::Display for FoundState {
             digest,
             recomputed,
             meta,
-            believed,
             took_ms,
         } = self;
         write!(f, "found-state {mark} {index} {digest} {recomputed} ")?;
-        write!(f, "{meta} {believed} {took_ms}")
+        write!(f, "{meta} {took_ms}")
     }
 }
 
@@ -357,7 +354,6 @@ fn read_found(kind: &str, words: &mut Words<'_>) -> Option<Report> {
             digest: words.next()?,
             recomputed: words.next()?,
             meta: words.next()?,
-            believed: words.next()?,
             took_ms: words.next()?,
         }),
         "record" => Report::Record {
@@ -398,7 +394,6 @@ mod tests {
         let fault = Report::Fault("a b / c".into());
         let state = Report::FoundState(FoundState {
             digest: u128::MAX,
-            believed: true,
             ..FoundState::default()
         });
         for report in [Report::FoundLog(found), record, append, fault, state] {

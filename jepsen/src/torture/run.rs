@@ -9,7 +9,7 @@ use rand::{Rng, SeedableRng};
 use rand_chacha::ChaCha8Rng;
 use std::fs::File;
 use std::io::{BufRead, BufReader};
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::process::{Child, ChildStdout, Command, Stdio};
 use std::sync::mpsc::{Receiver, RecvTimeoutError, Sender, channel};
 use std::thread::JoinHandle;
@@ -40,8 +40,6 @@ pub struct RunOptions {
     pub out: PathBuf,
     /// Additional arguments for the process under test.
     pub arguments: Vec<String>,
-    /// Uses sled's files after a kill or power cut, which no real node does.
-    pub believe_sled: bool,
 }
 
 /// The result of a run.
@@ -247,20 +245,6 @@ impl Rig {
     }
 }
 
-/// Marks all indexes as closed in an orderly way.
-fn call_indexes_clean(state: &Path) -> std::io::Result<()> {
-    if !state.exists() {
-        return Ok(());
-    }
-    for entry in std::fs::read_dir(state)? {
-        let marker = entry?.path().join("life");
-        if marker.exists() {
-            std::fs::write(marker, "clean")?;
-        }
-    }
-    Ok(())
-}
-
 /// The process of one life.
 struct Process {
     child: Child,
@@ -277,10 +261,6 @@ impl Process {
             words.map_err(|error| TestMachineError::Io(log.display().to_string(), error))?;
         let own = std::env::current_exe();
         let own = own.map_err(|error| TestMachineError::Io("this program".into(), error))?;
-        if run_options.believe_sled {
-            call_indexes_clean(&rig.disk.data_dir().join("state"))
-                .map_err(|error| TestMachineError::Io("mark the index as clean".into(), error))?;
-        }
         let mut child = Command::new(own)
             .args(&run_options.arguments)
             .arg("--life-in")

@@ -161,7 +161,7 @@ impl StateModel {
             .apply_entries(self.story, &self.terms, reported.index);
         self.found.compare(&std::mem::take(&mut self.records))?;
         for (digest, whose) in [
-            (reported.digest, "the index"),
+            (reported.digest, "the manifest"),
             (reported.recomputed, "the files"),
         ] {
             if digest != self.found.digest {

@@ -11,6 +11,11 @@ use steadfast_storage::state::{DecodeError, Key, Record};
 
 /// One of this many entries is a mark.
 pub(super) const ENTRIES_PER_MARK: u64 = 8;
+/// Marks from this entry on have format 4. A life writes some hundred entries, so cuts also meet
+/// format 3 and its conversion.
+pub(super) const FORMAT_RAISED_AT: u64 = 600;
+/// The prefixes whose first records are in sled.
+pub(super) const INDEXED: &[&[u8]] = &[&[2, 0], &[3, 0]];
 /// The id of the only leader.
 const LEADER: u64 = 1;
 
@@ -28,9 +33,9 @@ impl Record for Text {
     }
 }
 
-/// Groups keys in space 1 by run, and all others by family.
-pub(super) fn grouping(key: &[u8]) -> usize {
-    key.len().min(2)
+/// Groups keys in space 1 by run.
+pub(super) fn grouping(key: &[u8]) -> Option<usize> {
+    matches!(key, [1, _, ..]).then_some(2)
 }
 
 /// Returns a position in the log.
@@ -105,7 +110,7 @@ fn key(chance: &mut ChaCha8Rng) -> Key {
 
 fn value(chance: &mut ChaCha8Rng) -> Vec<u8> {
     let length = match chance.random_range(0..200) {
-        // Longer than the limit of a single record in the index.
+        // Longer than a whole file.
         0 => chance.random_range(66_000..90_000),
         1..=6 => chance.random_range(1_000..4_000),
         _ => chance.random_range(0..120),

@@ -25,9 +25,6 @@ pub struct Tally {
     /// Promises that were reported after the cut. The sync that was under way can cause them.
     pub(super) late: u64,
     counts: Counts,
-    /// How often sled was used as it was, and how often it was rebuilt from a state that was not empty.
-    believed: u64,
-    rebuilt: u64,
     slowest_open_ms: u64,
     /// How often calls failed, by kind of file and call.
     met: BTreeMap<String, u64>,
@@ -50,8 +47,6 @@ impl Tally {
     }
 
     pub(super) fn opened(&mut self, found: &FoundState) {
-        self.believed += u64::from(found.believed);
-        self.rebuilt += u64::from(!found.believed && found.mark > 0);
         self.slowest_open_ms = self.slowest_open_ms.max(found.took_ms);
     }
 
@@ -73,11 +68,10 @@ impl Tally {
         let happened = [
             ("entries acknowledged", self.entries > 20 * self.cuts),
             ("marks", self.marks > self.cuts),
-            ("merged files", self.counts.merges > 0),
+            ("merges", self.counts.merges > 0),
             ("entries taken back", self.truncations > 0),
             ("segments deleted", self.counts.segments > 0),
-            ("sled taken as it was", self.believed > 0),
-            ("sled fed from nothing", self.rebuilt > 0),
+            ("writes to sled", self.counts.sled_writes > 0),
             ("cuts in the log", met("segment")),
             ("cuts in a delta", met("delta")),
         ];
@@ -107,14 +101,10 @@ impl fmt::Display for Tally {
         )?;
         writeln!(
             f,
-            "state: {} durable marks told, {} deltas, {} merged files; slowest start {} ms",
+            "state: {} durable marks told, {} deltas, {} merges; slowest start {} ms",
             self.marks, self.counts.deltas, self.counts.merges, self.slowest_open_ms
         )?;
-        writeln!(
-            f,
-            "sled: taken as it was {} times, fed from nothing {} times, {} writes",
-            self.believed, self.rebuilt, self.counts.sled_writes
-        )?;
+        writeln!(f, "sled: {} writes", self.counts.sled_writes)?;
         let met: Vec<String> = self
             .met
             .iter()
@@ -135,8 +125,6 @@ mod tests {
             entries: 10_582,
             marks: 658,
             truncations: 83,
-            believed: 5,
-            rebuilt: 14,
             ..Tally::begin()
         };
         tally.add(Counts {

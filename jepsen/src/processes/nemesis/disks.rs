@@ -153,9 +153,12 @@ impl Nemesis {
             ));
         }
         damages.truncate(3);
-        self.cluster.hosts[at].spoiled = true;
-        let node = self.cluster.hosts[at].node.unwrap_or_default();
-        self.cluster.watch.may_forget(node);
+        // A node never reads the files that sled had before its start, so it must run as before.
+        if kind != File::Index {
+            self.cluster.hosts[at].spoiled = true;
+            let node = self.cluster.hosts[at].node.unwrap_or_default();
+            self.cluster.watch.may_forget(node);
+        }
         let what = format!("damaged {} of", damages.join(", "));
         Ok(self.describe_fault(&what, &[at]))
     }

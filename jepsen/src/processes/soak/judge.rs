@@ -25,9 +25,8 @@ pub(super) struct Rule {
     pub(super) rise: f64,
 }
 
-/// All rules. Memory: the log's cache (64 MiB), sled's cache (32 MiB), two overlays and the allocator's
-/// reserve need less than half of the bound. Log: it keeps 20,000 entries and those since the last
-/// durable mark, in segments of 64 MiB.
+/// All rules. Memory: the bound covers the caches of the log, of pages and of sled, two overlays and
+/// the allocator's reserve. Log: it keeps at most 20,000 entries and those since the last durable mark.
 pub(super) const RULES: [Rule; 6] = [
     Rule {
         what: "resident memory",

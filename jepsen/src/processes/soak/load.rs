@@ -80,7 +80,6 @@ pub(super) struct Load {
 #[derive(Debug)]
 struct Shared {
     client: RawClient,
-    input: Payloads,
     keep: Duration,
     lives: Mutex<BTreeMap<String, Life>>,
     counts: Mutex<Counts>,
@@ -116,7 +115,6 @@ impl Load {
         let client = RawClient::new(&addresses, "default", CONNECTIONS).map_err(words)?;
         let shared = Arc::new(Shared {
             client,
-            input: payloads(&[b'x'; INPUT_BYTES]),
             keep: options.keep,
             lives: Mutex::default(),
             counts: Mutex::default(),
@@ -258,7 +256,7 @@ impl Shared {
                 name: QUEUE.into(),
                 ..TaskQueue::default()
             }),
-            input: Some(self.input.clone()),
+            input: Some(random_input()),
             ..wire::StartWorkflowExecutionRequest::default()
         };
         let began = Instant::now();
@@ -269,7 +267,7 @@ impl Shared {
         let pause = rand::rng().random_range(0..=SIGNAL_MS_MAX);
         sleep(Duration::from_millis(pause)).await;
         let run = execution(workflow_id, &run_id);
-        let input = Some(self.input.clone());
+        let input = Some(random_input());
         let signal = self
             .client
             .signal(run.clone(), "paid", input, ANSWERED_WITHIN);
@@ -361,18 +359,14 @@ impl Shared {
             return None;
         };
         let next = match step {
-            Some(Step::Activity) => command::schedule_activity(
-                "pay",
-                "pay",
-                QUEUE,
-                self.input.clone(),
-                ACTIVITY_SECONDS,
-            ),
+            Some(Step::Activity) => {
+                command::schedule_activity("pay", "pay", QUEUE, random_input(), ACTIVITY_SECONDS)
+            }
             Some(Step::Timer) => {
                 let lasts = rand::rng().random_range(TIMER_SECONDS);
                 command::start_timer("wait", command::seconds(lasts))
             }
-            Some(Step::End) => command::complete_workflow(Some(self.input.clone())),
+            Some(Step::End) => command::complete_workflow(Some(random_input())),
             None => return self.complete(worker, task, Vec::new()).await,
         };
         let task_after = self.complete(worker, task, vec![next]).await;
@@ -418,7 +412,7 @@ impl Shared {
             return;
         }
         for _ in 0..TRIES_MAX {
-            let result = Some(self.input.clone());
+            let result = Some(random_input());
             match worker
                 .complete_activity(task.task_token.clone(), result)
                 .await
@@ -440,4 +434,9 @@ impl Shared {
         *lock(&self.counts).errors.entry(kind).or_default() += 1;
         sleep(AGAIN).await;
     }
+}
+
+/// Returns new random bytes, because state files compress repeated bytes to nothing.
+fn random_input() -> Payloads {
+    payloads(&rand::random::<[u8; INPUT_BYTES]>())
 }

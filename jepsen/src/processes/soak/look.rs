@@ -191,7 +191,7 @@ mod tests {
         threads.look(std::process::id());
         assert!(!threads.alive.is_empty());
         let folder = tempfile::tempdir().unwrap();
-        let inner = folder.path().join("index-1/sled");
+        let inner = folder.path().join("index-0/sled");
         fs::create_dir_all(&inner).unwrap();
         fs::write(inner.join("db"), vec![1; 100_000]).unwrap();
         fs::write(folder.path().join("base"), vec![1; 10_000]).unwrap();

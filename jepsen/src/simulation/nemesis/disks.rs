@@ -79,7 +79,7 @@ impl Nemesis {
         }
         self.damaged = Some(id);
         self.sick.insert(id, Ailment::Damaged);
-        // A restart reads everything, so it finds the damage.
+        // A restart checks all files of so small a state, so it finds the damage.
         if self.chance.random_bool(0.7) {
             self.crash_node(id, CrashLoss::Nothing).await;
         }

@@ -115,7 +115,7 @@ pub(super) const LIST: &[Pitfall] = &[
     Pitfall {
         number: 6,
         line: "the new manifest is synced before it is renamed",
-        file: "node/storage/src/state/manifest.rs",
+        file: "node/storage/src/state/manifest_file.rs",
         from: "    file.sync_data()\n        .map_err(StateError::io(\"fsync\", &temporary))?;",
         to: "",
         package: STORAGE,

@@ -237,6 +237,10 @@ async fn a_killed_node_s_data_opens_whole_and_its_workflows_end() {
         check_runs(&address, &expected.node).await;
         finish(&address, &expected.node, Some(&expected.token)).await;
         check_objects(&address, &expected).await;
+        // A backup takes a mark, so files of the newest format lie on those of the release.
+        let out = cluster.folder().join("backup").display().to_string();
+        let backup = ["backup", "--address", &address, "--out", &out];
+        steadfast_until_done(&backup, LIMIT).await.unwrap();
         // The data that the new program has written must open as well.
         cluster.kill(1).unwrap();
         cluster.restart(1).unwrap();

@@ -1,6 +1,7 @@
 //! Upgrades a running cluster under load from a released program to this one, node by node, then
 //! back and forth once more. Then raises the engine version and writes state that only the new
 //! version knows. Every workflow must get its result, and the nodes' states must stay equal.
+//! The data directories keep the released format until the raise.
 //!
 //! `cargo xtask upgrade --from REV` builds the released program, and sets `UPGRADE_FROM` to its
 //! path. Without the variable, this program plays the old one: it knows one engine version less.
@@ -22,6 +23,7 @@ use steadfast_engine::ENGINE_VERSION;
 use steadfast_sdk::{Client, StartOptions};
 use steadfast_tests::cluster::Cluster;
 use steadfast_tests::command::{Answer, steadfast_until_done};
+use steadfast_tests::{Error, wait_for};
 use tokio::time::sleep;
 
 const LIMIT: Duration = Duration::from_secs(60);
@@ -91,6 +93,19 @@ async fn check_states_are_equal(cluster: &Cluster) {
     }
 }
 
+/// Waits until the data directory of each node names this format. A format never goes down.
+async fn wait_for_format(cluster: &Cluster, format: u32) {
+    for id in 1..=3 {
+        let path = cluster.data_dir(id).join("IDENTITY");
+        let names_it = async || {
+            let text = std::fs::read_to_string(&path).unwrap();
+            let is_named = text.contains(&format!("\nformat {format}\n"));
+            is_named.then_some(()).ok_or(Error::TimedOut(text))
+        };
+        wait_for(LIMIT, names_it).await.unwrap();
+    }
+}
+
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_running_cluster_is_upgraded_node_by_node_and_back_until_its_rules_are_raised() {
     let mut cluster = Cluster::new(3, &[]).unwrap();
@@ -112,9 +127,12 @@ async fn a_running_cluster_is_upgraded_node_by_node_and_back_until_its_rules_are
 
     change_program(&mut cluster, Release::New).await;
     check_states_are_equal(&cluster).await;
+    // The new program has written a mark, and the old one opens it.
+    wait_for_format(&cluster, 3).await;
     change_program(&mut cluster, Release::Old).await;
     check_states_are_equal(&cluster).await;
     change_program(&mut cluster, Release::New).await;
+    wait_for_format(&cluster, 3).await;
     let raise = [
         "cluster",
         "raise-engine-version",
@@ -125,6 +143,7 @@ async fn a_running_cluster_is_upgraded_node_by_node_and_back_until_its_rules_are
     assert_eq!(raised, format!("the engine version is {ENGINE_VERSION}\n"));
     let token = new_state::write(&mut cluster, &client).await;
     check_states_are_equal(&cluster).await;
+    wait_for_format(&cluster, 4).await;
     new_state::finish(&client, token).await;
     check_states_are_equal(&cluster).await;
 

@@ -7,6 +7,7 @@ mod driver;
 mod kills;
 mod lists;
 mod schedules;
+mod terminated;
 mod usage;
 
 pub use kills::KillReport;
@@ -71,6 +72,9 @@ pub struct BenchArgs {
     #[arg(long, env = "STEADFAST_EXECUTIONS", default_value_t = 0,
           value_parser = clap::value_parser!(u32).range(0..=10_000_000))]
     pub executions: u32,
+    /// Start and terminate this many workflows instead. Their inputs compress to half
+    #[arg(long, env = "STEADFAST_TERMINATED", default_value_t = 0)]
+    pub terminated: u64,
     /// Keep this many polls of each kind: workflow tasks, sticky tasks, activity tasks
     #[arg(long, env = "STEADFAST_POLLERS", default_value_t = 16,
           value_parser = clap::value_parser!(u32).range(1..=1_000))]
@@ -79,7 +83,7 @@ pub struct BenchArgs {
     #[arg(long, env = "STEADFAST_CONNECTIONS", default_value_t = 4,
           value_parser = clap::value_parser!(u32).range(1..=1_000))]
     pub connections: u32,
-    /// Give each input and result this many bytes
+    /// Give each input and result this many random bytes
     #[arg(long, env = "STEADFAST_PAYLOAD_BYTES", default_value_t = 100,
           value_parser = clap::value_parser!(u32).range(0..=1_000_000))]
     pub payload_bytes: u32,
@@ -156,6 +160,9 @@ async fn bench(args: BenchArgs) -> Result<(), Failure> {
         let report = kills::run(args.leader_kills, dev_json, &args.namespace).await?;
         return say_kills(&report, args.output);
     }
+    if args.terminated > 0 {
+        return terminated::run(&args).await;
+    }
     let dev = match &args.dev_json {
         Some(path) => Some(DevFile::read(path)?),
         None => None,
@@ -204,6 +211,13 @@ async fn bench(args: BenchArgs) -> Result<(), Failure> {
         }
     }
     Ok(())
+}
+
+/// Returns bytes that do not compress.
+fn random_bytes(length: usize) -> Vec<u8> {
+    let mut bytes = vec![0; length];
+    rand::fill(&mut bytes[..]);
+    bytes
 }
 
 fn say_kills(report: &KillReport, output: super::Output) -> Result<(), Failure> {

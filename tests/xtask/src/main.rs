@@ -79,10 +79,12 @@ enum Command {
         /// Only compare the speed with that of another program, such as the one of the last release
         #[arg(long, value_name = "PROGRAM", conflicts_with_all = ["quick", "strace", "endurance", "failover", "sdk"])]
         against: Option<PathBuf>,
+        #[command(flatten)]
+        growth: bench::GrowthArgs,
         /// Number of kills for --failover
         #[arg(long, default_value_t = 100, requires = "failover")]
         kills: u32,
-        /// Number of workflows for --strace (2,000) or --endurance (500,000)
+        /// Number of workflows for --strace (2,000), --endurance (500,000) or --growth (20,000)
         #[arg(long)]
         workflows: Option<u64>,
     },
@@ -169,6 +171,9 @@ fn main() -> ExitCode {
             kills,
             ..
         } => bench::run_failover(kills),
+        Command::Bench {
+            growth, workflows, ..
+        } if growth.is_chosen => bench::run_growth(&growth, workflows.unwrap_or(20_000)),
         Command::Bench { lists: true, .. } => bench::run_lists(),
         Command::Bench {
             schedules: true, ..

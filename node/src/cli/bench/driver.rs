@@ -1,6 +1,6 @@
 //! Starts workflows and polls for their tasks.
 
-use crate::cli::bench::BenchArgs;
+use crate::cli::bench::{BenchArgs, random_bytes};
 use hdrhistogram::Histogram;
 use parking_lot::Mutex;
 use std::collections::BTreeMap;
@@ -38,7 +38,6 @@ pub(super) struct Driver {
     args: BenchArgs,
     task_queue: String,
     sticky: String,
-    input: Payloads,
     /// Completed activities of each open run, by run id, as seen in the history.
     progress: Mutex<BTreeMap<String, u32>>,
     stopping: AtomicBool,
@@ -88,7 +87,6 @@ impl Driver {
             args: args.clone(),
             sticky: format!("{task_queue}-sticky"),
             task_queue,
-            input: payloads(&vec![b'x'; args.payload_bytes as usize]),
             progress: Mutex::default(),
             stopping: AtomicBool::new(false),
             start: histogram(),
@@ -98,6 +96,11 @@ impl Driver {
             errors: AtomicU64::new(0),
             last_error: Mutex::default(),
         }
+    }
+
+    /// Returns new random bytes, because state files compress repeated bytes to nothing.
+    fn payload(&self) -> Payloads {
+        payloads(&random_bytes(self.args.payload_bytes as usize))
     }
 
     /// Starts the pollers and waits until their polls are at the server.
@@ -208,7 +211,7 @@ impl Driver {
                 name: self.task_queue.clone(),
                 ..Default::default()
             }),
-            input: Some(self.input.clone()),
+            input: Some(self.payload()),
             request_id: Uuid::new_v4().to_string(),
             identity: self.client.identity().to_string(),
             ..Default::default()
@@ -266,7 +269,7 @@ impl Driver {
             namespace: self.client.namespace().to_string(),
             workflow_execution: Some(execution(&self.signalled(), "")),
             signal_name: "bench".into(),
-            input: Some(self.input.clone()),
+            input: Some(self.payload()),
             identity: self.client.identity().to_string(),
             request_id: Uuid::new_v4().to_string(),
             ..Default::default()
@@ -333,10 +336,10 @@ impl Driver {
         };
         let ends = completed >= self.args.activities;
         let command = if ends {
-            command::complete_workflow(Some(self.input.clone()))
+            command::complete_workflow(Some(self.payload()))
         } else {
             let id = (completed + 1).to_string();
-            command::schedule_activity(&id, "echo", &self.task_queue, self.input.clone(), 60)
+            command::schedule_activity(&id, "echo", &self.task_queue, self.payload(), 60)
         };
         let next = self.complete(worker, &task, vec![command]).await;
         if ends {
@@ -379,7 +382,7 @@ impl Driver {
                 }
             };
             for _ in 0..TRIES_MAX {
-                let result = Some(self.input.clone());
+                let result = Some(self.payload());
                 match worker
                     .complete_activity(task.task_token.clone(), result)
                     .await

@@ -98,6 +98,15 @@ impl Cluster {
         self.dir.join("dev.json")
     }
 
+    /// Reads `dev.json` again, which names the new processes of restarted nodes.
+    pub(super) fn reload(&mut self) -> Result<(), String> {
+        let path = self.dev_json();
+        let json = |text: &str| serde_json::from_str(text).ok();
+        let file = self.dev.wait_for_file(&path, START_LIMIT, json);
+        self.file = file.map_err(|error| error.to_string())?;
+        Ok(())
+    }
+
     /// Runs a command of the program, and returns the JSON that it prints.
     pub(super) fn output(&self, args: &[&str]) -> Result<Value, String> {
         let output = Command::new(&self.program)

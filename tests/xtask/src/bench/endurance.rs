@@ -14,13 +14,13 @@ const IN_FLIGHT: &str = "64";
 const POLLERS: &str = "192";
 /// Memory is compared between a fifth of the run and its end.
 const SETTLED_AFTER_PERCENT: u64 = 20;
-/// The comparison starts after at least this many workflows, when the log's cache, sled's cache and
-/// two overlays are full. Shorter runs only check the limit.
+/// The comparison starts after at least this many workflows, when the caches and two overlays are
+/// full. Shorter runs only check the limit.
 const SETTLED_AFTER_WORKFLOWS: u64 = 80_000;
 /// Limit of the growth from there to the end, in percent.
 const GROWTH_PERCENT: u64 = 30;
-/// Limit of a node's resident memory. The log's cache (64 MiB), sled's cache (32 MiB), two overlays
-/// and the memory that the allocator keeps for them need less than half of it.
+/// Limit of a node's resident memory. It covers the caches of the log, of pages and of sled, two
+/// overlays, and the memory that the allocator keeps for them.
 const RSS_MIB_MAX: u64 = 700;
 /// Limit of records written to sled, per workflow of one activity and replica.
 const SLED_WRITES_MAX: u64 = 3;

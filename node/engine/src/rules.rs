@@ -144,6 +144,8 @@ rules! {
         "A search attribute of type KeywordList refuses a plain string.";
     CronLength 3
         "The cron schedule of a child workflow has a length limit.";
+    NewestBuildIds 3
+        "The search attribute `BuildIds` keeps the newest builds of a run.";
 }
 
 impl Meta {

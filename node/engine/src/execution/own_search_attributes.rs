@@ -11,7 +11,7 @@ use std::collections::BTreeMap;
 const BUILD_IDS: &str = "BuildIds";
 const BINARY_CHECKSUMS: &str = "BinaryChecksums";
 const UNVERSIONED: &str = "unversioned";
-/// Limits the listed builds. Later builds are left out.
+/// Limits the listed builds. The oldest build makes room for a new one.
 const BUILDS_MAX: usize = 20;
 
 const PAUSE_INFO: &str = "TemporalPauseInfo";
@@ -29,8 +29,9 @@ impl Execution<'_, '_> {
     pub(crate) fn note_build_id(&mut self, build_id: Option<&str>) {
         let mut builds = self.build_ids();
         let before = builds.len();
+        let keeps_newest = self.set.follows(Rule::NewestBuildIds);
         let mut note = |build: String| {
-            if !builds.contains(&build) && builds.len() < BUILDS_MAX {
+            if !builds.contains(&build) && (keeps_newest || builds.len() < BUILDS_MAX) {
                 builds.push(build);
             }
         };
@@ -39,6 +40,10 @@ impl Execution<'_, '_> {
             note(format!("{UNVERSIONED}:{build_id}"));
         }
         if builds.len() != before {
+            // As in Temporal, the entry `unversioned` keeps the first place.
+            let oldest = usize::from(builds.first().is_some_and(|first| first == UNVERSIONED));
+            let excess = builds.len().saturating_sub(BUILDS_MAX);
+            builds.drain(oldest..oldest + excess);
             self.set_keyword_list(BUILD_IDS, &builds);
         }
     }

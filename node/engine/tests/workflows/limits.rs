@@ -8,7 +8,8 @@ use steadfast_engine::mutation::Mutation;
 use steadfast_engine::proto::Proto;
 use steadfast_engine::{Refusal, Reply};
 use steadfast_proto::temporal::command::v1::command::Attributes;
-use steadfast_proto::temporal::common::v1::{Payload, Payloads};
+use steadfast_proto::temporal::common::v1::{Payload, Payloads, WorkerVersionStamp};
+use steadfast_proto::temporal::workflowservice::v1::RespondWorkflowTaskCompletedRequest;
 
 fn set(world: &mut World, key: &str, value: &str) {
     let (key, value) = (key.into(), Some(value.into()));
@@ -322,4 +323,30 @@ fn a_task_that_fails_five_times_is_reported_until_it_succeeds() {
     let task = world.task("q");
     world.complete(&task.token, Vec::new()).unwrap();
     assert_eq!(reported(&world), None);
+}
+
+#[test]
+fn a_run_lists_its_newest_builds() {
+    for (engine_version, kept) in [(2, 1..=19), (3, 2..=20)] {
+        let mut world = World::of_engine_version(engine_version);
+        world.start();
+        for build in 1..=20 {
+            let task = world.task("q");
+            let request = RespondWorkflowTaskCompletedRequest {
+                worker_version_stamp: Some(WorkerVersionStamp {
+                    build_id: build.to_string(),
+                    use_versioning: false,
+                }),
+                ..Default::default()
+            };
+            world.complete_with(&task.token, request).unwrap();
+            world.signal(&build.to_string()).unwrap();
+        }
+        let runs = world.runs();
+        let listed = &runs[0].search_attributes["BuildIds"].data;
+        let listed: Vec<String> = serde_json::from_slice(listed).unwrap();
+        let mut expected = vec!["unversioned".to_owned()];
+        expected.extend(kept.map(|build| format!("unversioned:{build}")));
+        assert_eq!(listed, expected);
+    }
 }

@@ -146,6 +146,8 @@ rules! {
         "The cron schedule of a child workflow has a length limit.";
     NewestBuildIds 3
         "The search attribute `BuildIds` keeps the newest builds of a run.";
+    CurrentRunBehindDeleted 3
+        "The current run of an id is found behind any number of runs that are being deleted.";
 }
 
 impl Meta {

@@ -1,7 +1,9 @@
 //! Finds the run that a request names.
 
+use super::namespace::meta;
 use crate::id::{ExecutionKind, NamespaceNumber, RunRef, run_number};
 use crate::reply::{Fault, Refusal};
+use crate::rules::Rule;
 use crate::tables::keys::{
     activity_by_id_key, activity_key, execution_prefix, prefix_end, run_key, run_number_of_key,
 };
@@ -9,8 +11,8 @@ use crate::tables::{Activity, Record, Run, Tables, run_prefix};
 use std::ops::Deref;
 use std::sync::Arc;
 
-/// Limits the deleted runs that a search for the current run skips. Such a run has no record any
-/// more, but slices of its history are still being deleted.
+/// Under older rules, limits the deleted runs that a search for the current run skips. Such a run
+/// has no record any more, but slices of its history are still being deleted.
 const SKIPPED_RUNS_MAX: usize = 1_000;
 
 /// A run's record, shared with the state: reading it copies nothing.
@@ -129,11 +131,13 @@ pub fn current_run(
     namespace: NamespaceNumber,
     workflow_id: &str,
 ) -> Result<Option<StoredRun>, Fault> {
-    for reference in
-        runs(tables, ExecutionKind::Workflow, namespace, workflow_id).take(SKIPPED_RUNS_MAX)
-    {
+    let newest_first = runs(tables, ExecutionKind::Workflow, namespace, workflow_id);
+    for (index, reference) in newest_first.enumerate() {
         if let Some(found) = run(tables, &reference?)? {
             return Ok(Some(found));
+        }
+        if index + 1 == SKIPPED_RUNS_MAX && !meta(tables)?.follows(Rule::CurrentRunBehindDeleted) {
+            break;
         }
     }
     Ok(None)

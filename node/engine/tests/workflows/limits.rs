@@ -3,9 +3,12 @@
 use crate::story::{complete_workflow, marker, poll, start_request, timer};
 use crate::world::World;
 use expect_test::expect;
+use std::sync::Arc;
 use steadfast_engine::effect::Effect;
 use steadfast_engine::mutation::Mutation;
 use steadfast_engine::proto::Proto;
+use steadfast_engine::read::target::current_run;
+use steadfast_engine::tables::{HistoryBatch, Record, keys};
 use steadfast_engine::{Refusal, Reply};
 use steadfast_proto::temporal::command::v1::command::Attributes;
 use steadfast_proto::temporal::common::v1::{Payload, Payloads, WorkerVersionStamp};
@@ -348,5 +351,26 @@ fn a_run_lists_its_newest_builds() {
         let mut expected = vec!["unversioned".to_owned()];
         expected.extend(kept.map(|build| format!("unversioned:{build}")));
         assert_eq!(listed, expected);
+    }
+}
+
+#[test]
+fn the_current_run_is_found_behind_runs_that_are_being_deleted() {
+    let cases = [(2, 999, true), (2, 1_000, false), (3, 1_001, true)];
+    for (engine_version, deleted, is_found) in cases {
+        let mut world = World::of_engine_version(engine_version);
+        world.start();
+        let mut run = world.runs()[0].run.clone();
+        let rest_of_history = Arc::new(Record::HistoryBatch(HistoryBatch {
+            events: bytes::Bytes::new(),
+            count: 0,
+        }));
+        for _ in 0..deleted {
+            run.number += 1;
+            let key = keys::history_key(&run, 1);
+            world.memory.0.insert(key, Arc::clone(&rest_of_history));
+        }
+        let current = current_run(&world.memory, run.namespace, &run.id).unwrap();
+        assert_eq!(current.is_some(), is_found, "{deleted} deleted runs");
     }
 }

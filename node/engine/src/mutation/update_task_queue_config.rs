@@ -87,7 +87,9 @@ pub fn changed(
             ));
         }
         if update.reason.len().max(request.identity.len()) > TEXT_BYTES_MAX {
-            return invalid("Reason or identity exceeds the length limit.".to_owned());
+            return invalid(format!(
+                "Reason or identity exceeds the limit of {TEXT_BYTES_MAX} bytes."
+            ));
         }
         *stored = Some(limit(update, &request.identity, now));
     }

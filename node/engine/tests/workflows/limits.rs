@@ -12,7 +12,11 @@ use steadfast_engine::tables::{HistoryBatch, Record, keys};
 use steadfast_engine::{Refusal, Reply};
 use steadfast_proto::temporal::command::v1::command::Attributes;
 use steadfast_proto::temporal::common::v1::{Payload, Payloads, WorkerVersionStamp};
-use steadfast_proto::temporal::workflowservice::v1::RespondWorkflowTaskCompletedRequest;
+use steadfast_proto::temporal::enums::v1::TaskQueueType;
+use steadfast_proto::temporal::workflowservice::v1::update_task_queue_config_request::RateLimitUpdate;
+use steadfast_proto::temporal::workflowservice::v1::{
+    RespondWorkflowTaskCompletedRequest, UpdateTaskQueueConfigRequest,
+};
 
 fn set(world: &mut World, key: &str, value: &str) {
     let (key, value) = (key.into(), Some(value.into()));
@@ -373,4 +377,25 @@ fn the_current_run_is_found_behind_runs_that_are_being_deleted() {
         let current = current_run(&world.memory, run.namespace, &run.id).unwrap();
         assert_eq!(current.is_some(), is_found, "{deleted} deleted runs");
     }
+}
+
+#[test]
+fn a_refused_reason_of_a_queue_setting_names_its_limit() {
+    let update = |bytes| {
+        Mutation::UpdateTaskQueueConfig(Proto(UpdateTaskQueueConfigRequest {
+            namespace: "default".into(),
+            task_queue: "q".into(),
+            task_queue_type: TaskQueueType::Activity.into(),
+            update_queue_rate_limit: Some(RateLimitUpdate {
+                rate_limit: None,
+                reason: "r".repeat(bytes),
+            }),
+            ..Default::default()
+        }))
+    };
+    let mut world = World::new();
+    world.call(update(1_000)).unwrap();
+    let text = "Reason or identity exceeds the limit of 1000 bytes.";
+    let refused = world.call(update(1_001)).unwrap_err();
+    assert_eq!(refused, Refusal::InvalidArgument(text.to_owned()));
 }

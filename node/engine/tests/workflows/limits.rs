@@ -333,6 +333,7 @@ fn a_task_that_fails_five_times_is_reported_until_it_succeeds() {
 }
 
 #[test]
+#[expect(deprecated, reason = "workers still send the stamp")]
 fn a_run_lists_its_newest_builds() {
     for (engine_version, kept) in [(2, 1..=19), (3, 2..=20)] {
         let mut world = World::of_engine_version(engine_version);

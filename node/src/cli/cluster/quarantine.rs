@@ -1,7 +1,7 @@
 //! `steadfast cluster quarantine`: executions that were set aside because they met a bug.
 
 use super::{Admin, change, done};
-use crate::cli::{Failure, Output};
+use crate::cli::{Failure, Output, complain};
 use steadfast_proto::internal::admin::v1 as admin;
 
 /// What to do with quarantined executions.
@@ -26,6 +26,12 @@ pub(super) async fn act(
     output: Output,
 ) -> Result<(), Failure> {
     let mut executions = read(&mut leader).await?;
+    let health = change(leader.health(admin::HealthRequest {})).await;
+    if health.is_ok_and(|health| !health.has_majority) {
+        complain(
+            "the last leader reaches no majority, so its list may be out of date; see `steadfast cluster status`",
+        );
+    }
     let QuarantineAction::Release { id, .. } = action else {
         return show(&executions, "", output);
     };

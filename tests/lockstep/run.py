@@ -37,7 +37,7 @@ class Verdict:
     wrong_filters: list[str] = field(default_factory=list)
     known: set[Known] = field(default_factory=set)
     steps: int = 0
-    slowed: bool = False
+    replayed: bool = False
 
     @property
     def failed(self) -> bool:
@@ -58,8 +58,10 @@ class Tester:
             result = Case(self.servers, slowness).play(source)
             if not result.faults:
                 break
-            say(f"{verdict.name}, slowness {slowness}, step {len(result.steps)}: {str(result.faults[0]):.200}")
-            verdict.slowed = True
+            # `cargo xtask test` shows lines that begin with RETRIED, even if the step passes.
+            label = "FAILED" if slowness == SLOWNESS[-1] else "RETRIED"
+            say(f"{label} {verdict.name}, slowness {slowness}, step {len(result.steps)}: {str(result.faults[0]):.200}")
+            verdict.replayed = True
         else:
             verdict.failures.append(result)
         verdict.known |= result.known
@@ -103,10 +105,10 @@ def summarise(verdicts: list[Verdict]) -> None:
     met = Counter(sort for verdict in passed for sort in {known.sort for known in verdict.known})
     say(
         f"lockstep: {len(passed)} passed, {len(verdicts) - len(passed)} failed, "
-        f"{sum(v.steps for v in verdicts)} steps; "
+        f"{sum(v.steps for v in verdicts)} steps, {sum(v.replayed for v in verdicts)} needed a replay; "
         f"of those that passed, {met[Sort.LISTED]} met a listed difference, "
         f"{met[Sort.NEWER]} a change of Temporal 1.32, "
-        f"{met[Sort.FALSE_ALARM]} a known false alarm, and {sum(v.slowed for v in passed)} needed a slower play"
+        f"and {met[Sort.FALSE_ALARM]} a known false alarm"
     )
 
 

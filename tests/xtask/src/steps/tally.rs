@@ -3,7 +3,7 @@
 use crate::jepsen::SKIPPED;
 use std::fmt;
 
-/// Begins a line that names a recorded case which was played again.
+/// Begins a line that names a recorded case or a lockstep case which was played again.
 const RETRIED: &str = "RETRIED ";
 
 /// The sums over the logs of steps.

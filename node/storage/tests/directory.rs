@@ -1,11 +1,12 @@
 //! Tests that a data directory belongs to a single node and a single process.
 
+#![expect(clippy::unwrap_used, reason = "a failing step of a test ends it")]
+
 use std::collections::BTreeMap;
 use std::path::Path;
 use std::sync::Arc;
 use steadfast_storage::directory::{Directory, DirectoryError, Identity};
 use steadfast_storage::disk::{CrashLoss, Disk, RealDisk, SimulatedDisk};
-use steadfast_storage::format::Formats;
 use uuid::Uuid;
 
 const DIR: &str = "data/one";
@@ -188,72 +189,30 @@ fn a_data_directory_serves_one_process() {
     Directory::open(Arc::new(RealDisk), dir.path()).unwrap();
 }
 
-/// Moves a file's text to a new file, and adds the name of the migration step.
-fn rewrite(disk: &dyn Disk, dir: &Path, from: &str, to: &str) -> std::io::Result<()> {
-    let (old, new) = (dir.join(from), dir.join(to));
-    if !disk.exists(&old)? {
-        // This step was complete before the process was killed.
-        return Ok(());
-    }
-    if disk.exists(&new)? {
-        disk.remove(&new)?;
-    }
-    let mut text = vec![0; 64];
-    let length = disk.open(&old)?.read_at(0, &mut text)?;
-    text.truncate(length);
-    text.extend_from_slice(to.as_bytes());
-    let file = disk.create(&new)?;
-    file.write_at(0, &text)?;
-    file.sync_data()?;
-    disk.sync_dir(dir)?;
-    disk.remove(&old)?;
-    disk.sync_dir(dir)
+/// Returns a disk whose identity file has this format and a valid checksum.
+fn with_format(format: u32) -> SimulatedDisk {
+    let disk = SimulatedDisk::new();
+    open(&disk).unwrap().establish(identity()).unwrap();
+    let path = Path::new(DIR).join("IDENTITY");
+    let text = String::from_utf8(disk.peek(&path, 0, 4_096).unwrap()).unwrap();
+    assert!(text.contains("\nformat 3\n"), "a new directory: {text}");
+    let body = text.rsplit_once("crc ").unwrap().0;
+    let body = body.replace("format 3", &format!("format {format}"));
+    let text = format!("{body}crc {:08x}\n", crc32fast::hash(body.as_bytes()));
+    let file = disk.open(&path).unwrap();
+    file.write_at(0, text.as_bytes()).unwrap();
+    disk
 }
 
-const LATER: Formats = Formats {
-    oldest: 3,
-    migrations: &[
-        |disk, dir| rewrite(disk, dir, "notes", "notes-4"),
-        |disk, dir| rewrite(disk, dir, "notes-4", "notes-5"),
-    ],
-};
-
 #[test]
-fn a_migration_that_is_cut_off_at_any_moment_goes_on_and_an_older_program_refuses_the_result() {
-    let mut cuts = 0;
-    for loss in [CrashLoss::AllUnsynced, CrashLoss::Nothing] {
-        for nth in 1.. {
-            let disk = SimulatedDisk::new();
-            open(&disk).unwrap().establish(identity()).unwrap();
-            let notes = Path::new(DIR).join("notes");
-            let file = disk.create(&notes).unwrap();
-            file.write_at(0, b"kept ").unwrap();
-            file.sync_data().unwrap();
-            disk.sync_dir(Path::new(DIR)).unwrap();
-            let disk = disk.crash(CrashLoss::AllUnsynced);
-            disk.cut_power_at(nth);
-            let migrate = |disk: &SimulatedDisk| {
-                let disk: Arc<dyn Disk> = Arc::new(disk.clone());
-                Directory::open_as(disk, Path::new(DIR), LATER)
-            };
-            let whole = migrate(&disk).is_ok();
-            let disk = disk.crash(loss);
-            let directory = migrate(&disk).unwrap();
-            assert_eq!(directory.identity(), Some(&identity()), "cut {nth}");
-            drop(directory);
-            let file = disk.open(&Path::new(DIR).join("notes-5")).unwrap();
-            let mut text = vec![0; 64];
-            let length = file.read_at(0, &mut text).unwrap();
-            assert_eq!(&text[..length], b"kept notes-4notes-5", "cut {nth}");
-            let refused = open(&disk).unwrap_err().to_string();
-            let why =
-                "it has format 5, and this program opens formats 3 to 3; use the newer program";
-            assert!(refused.contains(why), "{refused}");
-            if whole {
-                break;
-            }
-            cuts += 1;
-        }
+fn formats_3_and_4_open_and_others_are_refused_with_advice() {
+    for format in [3, 4] {
+        let directory = open(&with_format(format)).unwrap();
+        assert_eq!(directory.identity(), Some(&identity()));
     }
-    assert!(cuts > 20, "{cuts} cuts");
+    for format in [2, 5] {
+        let refused = open(&with_format(format)).unwrap_err().to_string();
+        let why = format!("it has format {format}, and this program opens formats 3 to 4");
+        assert!(refused.contains(&why), "{refused}");
+    }
 }

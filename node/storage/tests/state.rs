@@ -1,4 +1,4 @@
-//! Tests the state on disk: consistency, crashes, damage, installs and the number of writes.
+//! Tests the state on disk: consistency, crashes, damage, installs and the cost of reads and writes.
 
 #![expect(
     clippy::unwrap_used,
@@ -18,12 +18,20 @@ mod crash;
 mod damage;
 #[path = "state/gaps.rs"]
 mod gaps;
+#[path = "state/index.rs"]
+mod index;
 #[path = "state/install.rs"]
 mod install;
+#[path = "state/merges.rs"]
+mod merges;
 #[path = "state/model.rs"]
 mod model;
-#[path = "state/renewal.rs"]
-mod renewal;
+#[path = "state/newer.rs"]
+mod newer;
+#[path = "state/reads.rs"]
+mod reads;
+#[path = "state/recorded.rs"]
+mod recorded;
 #[path = "state/room.rs"]
 mod room;
 #[path = "state/views.rs"]

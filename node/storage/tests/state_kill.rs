@@ -15,6 +15,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 use steadfast_storage::Position;
 use steadfast_storage::disk::RealDisk;
+use steadfast_storage::format::Format;
 use steadfast_storage::state::{
     DecodeError, Keeper, Key, Record, SledIndexFactory, StateOptions, StateStore,
 };
@@ -25,6 +26,8 @@ const CHILD: &str = "STEADFAST_STATE_KILL_DIR";
 /// Total time for all runs of the process.
 const LIVES_LAST: Duration = Duration::from_secs(5);
 const ENTRIES_PER_MARK: u64 = 20;
+/// The first entry after which marks have format 4.
+const RAISED_AT: u64 = 5 * ENTRIES_PER_MARK;
 
 #[derive(Debug, PartialEq)]
 struct Text(Vec<u8>);
@@ -42,7 +45,10 @@ impl Record for Text {
 fn open(dir: &Path) -> (StateStore<Text>, Keeper<Text>) {
     let options = StateOptions {
         merge_min_bytes: 200_000,
-        ..StateOptions::new(|key| key.len().min(3))
+        file_bytes: 4_000,
+        page_bytes: 2_000,
+        indexed: &[b"00"],
+        ..StateOptions::new(|key| (key.len() >= 3).then_some(3))
     };
     StateStore::open(
         Arc::new(RealDisk),
@@ -85,6 +91,9 @@ fn child_keeps_until_it_is_killed() {
         let changes = changes
             .map(|(key, value)| (key, value.map(|value| Arc::new(Text(value)))))
             .collect();
+        if index >= RAISED_AT {
+            store.raise_format();
+        }
         store.merge(
             changes,
             Position {
@@ -180,4 +189,5 @@ fn what_was_called_durable_survives_kill_9() {
         durable >= 10 * ENTRIES_PER_MARK && lives > 5,
         "{durable} entries in {lives} lives"
     );
+    assert_eq!(open(&dir).0.manifest().manifest().format, Format::Four);
 }

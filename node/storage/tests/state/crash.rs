@@ -5,106 +5,212 @@ use super::fixture::{
 };
 use bytes::Bytes;
 use std::collections::BTreeMap;
-use std::ops::Bound;
 use std::path::Path;
-use std::sync::atomic::{AtomicUsize, Ordering};
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
+use steadfast_storage::directory::{Directory, Identity};
 use steadfast_storage::disk::{CrashLoss, SimulatedDisk};
-use steadfast_storage::state::{
-    Index, IndexChange, IndexError, IndexFactory, MemoryIndex, MemoryIndexFactory, StateOptions,
-};
+use steadfast_storage::format::Format;
+use steadfast_storage::state::{IndexFactory, MemoryIndexFactory, StateOptions};
 
-/// Applies changes, sets marks and runs the keeper until the power is cut after `calls` calls of
-/// the disk. Returns whether the power was cut.
-fn run(seed: u64, calls: u64, loss: CrashLoss) -> bool {
-    let what = format!("seed {seed} calls {calls} {loss:?}");
-    let disk = SimulatedDisk::new();
-    disk.cut_power_at(calls);
+const ENTRIES: u64 = 40;
+const NEVER: u64 = u64::MAX;
+const DATA_DIR: &str = "/node";
+
+fn options() -> StateOptions {
+    StateOptions {
+        merge_min_bytes: 1_500,
+        file_bytes: 1_000,
+        ..small_options()
+    }
+}
+
+fn establish(disk: &SimulatedDisk) {
+    let identity = Identity {
+        cluster_name: "c".into(),
+        node_id: 1,
+        node_uuid: uuid::Uuid::from_u128(7),
+        initial_members: BTreeMap::new(),
+    };
+    let mut directory = Directory::open(Arc::new(disk.clone()), Path::new(DATA_DIR)).unwrap();
+    directory.establish(identity).unwrap();
+}
+
+fn identity_says(disk: &SimulatedDisk, format: Format) -> bool {
+    let text = disk.peek(&Path::new(DATA_DIR).join("IDENTITY"), 0, 4_096);
+    let line = format!("\nformat {}\n", format.number());
+    String::from_utf8(text.unwrap()).unwrap().contains(&line)
+}
+
+/// Returns the names of the finished files that the released programs cannot read.
+fn files_of_format_4(disk: &SimulatedDisk) -> Vec<String> {
+    let mut names = Vec::new();
+    for (path, _) in disk.files() {
+        let magic = disk.peek(&path, 0, 8).unwrap();
+        let is_old = [b"SFMANIF1", b"SFSTATE1"].iter().any(|old| magic == *old);
+        if path.starts_with("/node/state") && path.extension().is_none() && !is_old {
+            names.push(path.display().to_string());
+        }
+    }
+    names
+}
+
+/// The life of a store until its power was cut.
+#[derive(Default)]
+struct Life {
+    past: BTreeMap<u64, Model>,
+    durable: u64,
+    raised: bool,
+    finished: bool,
+}
+
+/// Applies changes, sets marks and runs the keeper until the disk fails.
+fn live(disk: &SimulatedDisk, numbers: &mut Numbers, raised_at: u64) -> Life {
+    let mut life = Life::default();
+    let mut model = Model::new();
+    life.past.insert(0, model.clone());
     let factory: Arc<dyn IndexFactory> = Arc::new(MemoryIndexFactory::new());
-    let dir = std::path::PathBuf::from("/node/state");
-    let mut numbers = Numbers::new(seed);
-    let mut past = BTreeMap::from([(0, Model::new())]);
-    let mut durable = 0;
-    let mut cut = true;
-    if let Ok((store, mut keeper)) = open(&disk, &factory, &dir, small_options()) {
-        let mut model = Model::new();
-        cut = false;
-        for index in 1..=40 {
-            let changes = numbers.changes();
-            change_model(&mut model, &changes);
-            let changes = changes
-                .into_iter()
-                .map(|(key, value)| (key, value.map(Arc::new)))
-                .collect();
-            store.merge(changes, position(index));
-            past.insert(index, model.clone());
-            if index % 4 == 0 {
-                store.mark(Bytes::new());
-                cut = keeper.settle().is_err();
-                durable = store
-                    .durable()
-                    .borrow()
-                    .position
-                    .map_or(0, |position| position.index);
-                if cut {
-                    break;
-                }
+    let Ok((store, mut keeper)) = open(disk, &factory, Path::new("/node/state"), options()) else {
+        return life;
+    };
+    for index in 1..=ENTRIES {
+        if index == raised_at {
+            store.raise_format();
+            life.raised = true;
+        }
+        let changes = numbers.changes();
+        change_model(&mut model, &changes);
+        let changes = changes
+            .into_iter()
+            .map(|(key, value)| (key, value.map(Arc::new)));
+        store.merge(changes.collect(), position(index));
+        if index % 4 == 0 {
+            life.past.insert(index, model.clone());
+            store.mark(Bytes::new());
+            let settled = keeper.settle();
+            life.durable = store.durable().borrow().position.map_or(0, |at| at.index);
+            if settled.is_err() {
+                return life;
             }
         }
     }
+    life.finished = true;
+    life
+}
+
+/// Counts the situations in which the power was cut.
+#[derive(Debug, Default)]
+struct Cuts {
+    half_merged: u32,
+    /// The state had files of both formats.
+    half_converted: u32,
+    converted: u32,
+}
+
+/// Cuts the power after `calls` calls of the disk. Returns false when the run has fewer calls.
+fn run(seed: u64, raised_at: u64, calls: u64, loss: CrashLoss, cuts: &mut Cuts) -> bool {
+    let what = format!("seed {seed} calls {calls} {loss:?}");
+    let disk = SimulatedDisk::new();
+    establish(&disk);
+    disk.cut_power_at(calls);
+    let mut numbers = Numbers::new(seed);
+    let life = live(&disk, &mut numbers, raised_at);
     let disk = disk.crash(loss);
-    // In every third case, the index is lost too.
-    let factory: Arc<dyn IndexFactory> = if calls.is_multiple_of(3) {
-        Arc::new(MemoryIndexFactory::new())
-    } else {
-        factory
-    };
-    let mut rig = Rig::on(disk, factory, small_options());
-    let applied = rig.store.applied().map_or(0, |position| position.index);
+    if !life.raised {
+        assert!(identity_says(&disk, Format::Three), "{what}");
+        assert_eq!(files_of_format_4(&disk), [""; 0], "{what}");
+    }
+    let refuses_old_programs = identity_says(&disk, Format::Four);
+    let factory = Arc::new(MemoryIndexFactory::new());
+    let mut rig = Rig::in_format(disk, factory, options(), Format::Three);
+    let manifest = rig.manifest();
     assert!(
-        applied >= durable,
-        "{what}: {applied} after {durable} was durable"
-    );
-    assert!(applied.is_multiple_of(4), "{what}: a mark");
-    let mut model = past[&applied].clone();
-    assert_same(&rig.store.view(), &model, &what);
-    assert_eq!(
-        rig.store.digests().last().copied(),
-        rig.store.recompute_digest().unwrap(),
+        manifest.format == Format::Three || refuses_old_programs,
         "{what}"
     );
-    // Checks that the state can still be used.
-    for _ in 0..3 {
+    cuts.half_merged += u32::from(rig.is_half_merged());
+    if manifest.format == Format::Four {
+        // The manifest is among the files on the disk.
+        let converted = files_of_format_4(&rig.disk).len() > manifest.files().count();
+        cuts.converted += u32::from(converted);
+        cuts.half_converted += u32::from(!converted);
+    }
+    let applied = rig.next_index() - 1;
+    assert!(
+        applied >= life.durable,
+        "{what}: {applied} after {}",
+        life.durable
+    );
+    let mut model = life.past[&applied].clone();
+    assert_same(&rig.store.view(), &model, &what);
+    rig.assert_digest(&what);
+    // Checks that the state can still be used, and that no file is left over.
+    for _ in 0..2 {
         let changes = numbers.changes();
         change_model(&mut model, &changes);
-        rig.apply(changes);
-        rig.mark();
-        rig.keeper.settle().unwrap();
+        rig.commit(changes);
     }
     assert_same(&rig.store.view(), &model, &what);
-    assert_eq!(
-        rig.store.digests().last().copied(),
-        rig.store.recompute_digest().unwrap(),
-        "{what}"
-    );
-    cut
+    rig.assert_digest(&what);
+    assert_eq!(rig.manifest().format, manifest.format, "{what}");
+    assert!(!rig.is_half_merged(), "{what}");
+    let files = rig.disk.files();
+    let files = files.iter().filter(|(path, _)| path.starts_with(&rig.dir));
+    assert_eq!(files.count(), rig.manifest().files().count() + 1, "{what}");
+    !life.finished
 }
 
-#[test]
-fn a_power_cut_at_any_call_of_the_disk_leaves_the_durable_mark_whole() {
-    let mut calls = 1;
-    while run(4, calls, CrashLoss::Seeded(calls)) {
-        run(4, calls, CrashLoss::AllUnsynced);
+fn cut_at_each_call(seed: u64, raised_at: u64) -> Cuts {
+    let (mut calls, mut cuts) = (1, Cuts::default());
+    while run(seed, raised_at, calls, CrashLoss::Seeded(calls), &mut cuts) {
+        run(seed, raised_at, calls, CrashLoss::AllUnsynced, &mut cuts);
+        run(seed, raised_at, calls, CrashLoss::Nothing, &mut cuts);
         calls += 1;
     }
-    assert!(calls > 60, "the run has many calls of the disk: {calls}");
+    assert!(calls > 100, "the run has many calls of the disk: {calls}");
+    cuts
 }
 
 #[test]
-fn a_kill_at_any_call_of_the_disk_leaves_the_durable_mark_whole() {
-    let mut calls = 1;
-    while run(5, calls, CrashLoss::Nothing) {
-        calls += 2;
+fn a_power_cut_at_any_call_of_the_disk_leaves_the_durable_mark_whole_in_format_3() {
+    let cuts = cut_at_each_call(4, NEVER);
+    assert_eq!(cuts.half_merged + cuts.half_converted + cuts.converted, 0);
+}
+
+#[test]
+fn a_power_cut_at_any_call_of_the_disk_leaves_the_durable_mark_whole_in_format_4() {
+    let cuts = cut_at_each_call(5, 1);
+    assert!(cuts.half_merged > 30, "{cuts:?}");
+}
+
+#[test]
+fn a_power_cut_at_any_call_of_the_conversion_leaves_the_durable_mark_whole() {
+    let cuts = cut_at_each_call(4, 14);
+    assert!(cuts.half_merged > 30, "{cuts:?}");
+    assert!(cuts.half_converted > 30 && cuts.converted > 30, "{cuts:?}");
+}
+
+#[test]
+fn a_mark_from_before_the_raise_has_format_3() {
+    let mut rig = Rig::of_format_3(options());
+    establish(&rig.disk);
+    rig.apply(Numbers::new(1).changes());
+    rig.mark();
+    rig.raise();
+    rig.keeper.settle().unwrap();
+    assert_eq!(files_of_format_4(&rig.disk), [""; 0]);
+    assert!(identity_says(&rig.disk, Format::Three));
+    rig.commit(Vec::new());
+    assert!(identity_says(&rig.disk, Format::Four));
+}
+
+/// A restore installs the state before it writes the identity.
+#[test]
+fn a_new_identity_has_the_format_of_the_state() {
+    for new in [Rig::of_format_3, Rig::new] {
+        let mut rig = new(options());
+        rig.commit(Numbers::new(1).changes());
+        establish(&rig.disk);
+        assert!(identity_says(&rig.disk, rig.format));
     }
 }
 
@@ -145,138 +251,6 @@ fn what_a_start_found_survives_a_power_cut_right_after_it() {
         calls += 1;
     }
     assert!(calls > 30, "the run has many calls of the disk: {calls}");
-}
-
-/// A killed process leaves an index with only the first batches. If a feed was interrupted,
-/// repeating it must give the same state and the same digest.
-#[test]
-fn a_feed_that_was_cut_off_is_repeated() {
-    for steps in 1..60 {
-        let mut rig = Rig::new(small_options());
-        let mut numbers = Numbers::new(31);
-        let mut model = Model::new();
-        for round in 0..2 {
-            for _ in 0..25 {
-                let changes = numbers.changes();
-                change_model(&mut model, &changes);
-                rig.apply(changes);
-            }
-            rig.mark();
-            if round == 0 {
-                rig.keeper.settle().unwrap();
-            }
-        }
-        let mut done = 0;
-        while rig.store.durable().borrow().mark < 2 || done < steps {
-            rig.keeper.step().unwrap();
-            done += 1;
-        }
-        let disk = rig.disk.crash(CrashLoss::Nothing);
-        let rig = rig.reopen(disk);
-        assert_same(&rig.store.view(), &model, &format!("{steps} steps"));
-        assert_eq!(
-            rig.store.digests().last().copied(),
-            rig.store.recompute_digest().unwrap(),
-            "{steps} steps"
-        );
-    }
-}
-
-/// An index that stores every batch. After a reopen, it shows only the first ones.
-#[derive(Debug, Default)]
-struct Lagging {
-    batches: Arc<Mutex<Vec<Vec<IndexChange>>>>,
-    lost: AtomicUsize,
-}
-
-#[derive(Debug)]
-struct LaggingIndex {
-    shown: MemoryIndex,
-    batches: Arc<Mutex<Vec<Vec<IndexChange>>>>,
-}
-
-impl IndexFactory for Lagging {
-    fn open(&self, _dir: &Path) -> Result<Arc<dyn Index>, IndexError> {
-        let mut batches = self.batches.lock().unwrap();
-        let kept = batches
-            .len()
-            .saturating_sub(self.lost.load(Ordering::Relaxed));
-        batches.truncate(kept);
-        let shown = MemoryIndex::default();
-        for batch in batches.iter() {
-            shown.apply_batch(batch.clone())?;
-        }
-        Ok(Arc::new(LaggingIndex {
-            shown,
-            batches: self.batches.clone(),
-        }))
-    }
-
-    fn discard(&self, _dir: &Path) -> Result<(), IndexError> {
-        self.batches.lock().unwrap().clear();
-        Ok(())
-    }
-}
-
-impl Index for LaggingIndex {
-    fn get(&self, key: &[u8]) -> Result<Option<Bytes>, IndexError> {
-        self.shown.get(key)
-    }
-
-    fn range(
-        &self,
-        from: Bound<&[u8]>,
-        to: Bound<&[u8]>,
-        limit: usize,
-        reverse: bool,
-    ) -> Result<Vec<(Bytes, Bytes)>, IndexError> {
-        self.shown.range(from, to, limit, reverse)
-    }
-
-    fn apply_batch(&self, changes: Vec<IndexChange>) -> Result<(), IndexError> {
-        self.batches.lock().unwrap().push(changes.clone());
-        self.shown.apply_batch(changes)
-    }
-
-    fn flush(&self) -> Result<(), IndexError> {
-        Ok(())
-    }
-
-    fn bytes_on_disk(&self) -> Result<u64, IndexError> {
-        Ok(0)
-    }
-}
-
-#[test]
-fn an_index_that_lost_its_newest_batches_is_fed_again() {
-    // Runs once with merges into a new base, and once with merges of deltas into one.
-    for merge_min_bytes in [3_000, 1 << 40] {
-        let options = StateOptions {
-            merge_min_bytes,
-            ..small_options()
-        };
-        for lost in 0..60 {
-            let factory = Arc::new(Lagging::default());
-            let mut rig = Rig::on(SimulatedDisk::new(), factory.clone(), options);
-            let mut numbers = Numbers::new(61);
-            let mut model = Model::new();
-            for _ in 0..10 {
-                for _ in 0..3 {
-                    let changes = numbers.changes();
-                    change_model(&mut model, &changes);
-                    rig.apply(changes);
-                }
-                rig.mark();
-                rig.keeper.settle().unwrap();
-            }
-            let before = rig.store.digests().last().copied();
-            factory.lost.store(lost, Ordering::Relaxed);
-            let disk = rig.disk.crash(CrashLoss::Nothing);
-            let rig = rig.reopen(disk);
-            assert_same(&rig.store.view(), &model, &format!("{lost} lost"));
-            assert_eq!(rig.store.digests().last().copied(), before, "{lost} lost");
-        }
-    }
 }
 
 #[test]

@@ -1,21 +1,17 @@
-//! Tests that the start fails for a damaged state file and names it. A damaged index is rebuilt
-//! instead.
+//! Tests that damage of a state file is found and named, at the start or by a later read.
 
-use super::fixture::{Numbers, Rig, all, open, small_options};
-use bytes::Bytes;
-use std::fs;
+use super::fixture::{Model, Numbers, Rig, all, open, run_key, small_options};
 use std::ops::Bound;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 use steadfast_storage::disk::{CrashLoss, Disk};
 use steadfast_storage::state::{
-    Index, IndexChange, IndexError, IndexFactory, MemoryIndexFactory, SledIndexFactory, StateError,
+    IndexFactory, MemoryIndexFactory, StateError, StateFault, StateOptions,
 };
 
 /// Creates a state with a base and a few deltas.
-fn rested() -> Rig {
-    let mut rig = Rig::new(small_options());
+fn rested(mut rig: Rig) -> Rig {
     let mut numbers = Numbers::new(17);
     while rig.store.counters().merges == 0 || rig.store.counters().deltas < 2 {
         for _ in 0..4 {
@@ -29,7 +25,7 @@ fn rested() -> Rig {
 
 fn refused(rig: &Rig, name: &str) -> bool {
     let memory: Arc<dyn IndexFactory> = Arc::new(MemoryIndexFactory::new());
-    match open(&rig.disk, &memory, &rig.dir, small_options()) {
+    match open(&rig.disk, &memory, &rig.dir, rig.options) {
         Err(StateError::Damaged { file, .. }) => {
             assert_eq!(file, rig.dir.join(name));
             true
@@ -41,7 +37,11 @@ fn refused(rig: &Rig, name: &str) -> bool {
 
 #[test]
 fn a_flipped_bit_in_any_file_is_refused() {
-    let rig = rested();
+    flip_bits(&rested(Rig::of_format_3(small_options())));
+    flip_bits(&rested(Rig::new(small_options())));
+}
+
+fn flip_bits(rig: &Rig) {
     let mut numbers = Numbers::new(2);
     let files: Vec<_> = rig
         .disk
@@ -60,16 +60,21 @@ fn a_flipped_bit_in_any_file_is_refused() {
         for offset in offsets {
             let bit = u8::try_from(numbers.below(8)).unwrap();
             rig.disk.flip_bit(&path, offset, bit).unwrap();
-            assert!(refused(&rig, &name), "{name} at {offset}");
+            assert!(refused(rig, &name), "{name} at {offset}");
             rig.disk.flip_bit(&path, offset, bit).unwrap();
         }
-        assert!(!refused(&rig, &name), "{name} is whole again");
+        assert!(!refused(rig, &name), "{name} is whole again");
     }
 }
 
 #[test]
 fn a_cut_or_missing_file_is_refused() {
-    let rig = rested();
+    cut_files(&rested(Rig::of_format_3(small_options())));
+    cut_files(&rested(Rig::new(small_options())));
+    cut_files(&rested(Rig::new(unchecked())));
+}
+
+fn cut_files(rig: &Rig) {
     let names: Vec<String> = rig
         .store
         .manifest()
@@ -85,134 +90,111 @@ fn a_cut_or_missing_file_is_refused() {
         file.read_at(0, &mut bytes).unwrap();
         for cut in [0, 5, len - 1] {
             file.set_len(cut).unwrap();
-            assert!(refused(&rig, name), "{name} cut to {cut}");
+            assert!(refused(rig, name), "{name} cut to {cut}");
             file.write_at(0, &bytes).unwrap();
         }
         rig.disk.remove(&path).unwrap();
-        assert!(refused(&rig, name), "{name} missing");
+        assert!(refused(rig, name), "{name} missing");
         rig.disk.create(&path).unwrap().write_at(0, &bytes).unwrap();
-        assert!(!refused(&rig, name), "{name} is whole again");
+        assert!(!refused(rig, name), "{name} is whole again");
     }
 }
 
-/// Opens an index in which every value with at least this many bytes is damaged.
-#[derive(Debug)]
-struct Spoiled(MemoryIndexFactory, usize);
-
-/// A block of records is longer than the index's own values.
-const BLOCK_BYTES_MIN: usize = 29;
-
-impl IndexFactory for Spoiled {
-    fn open(&self, dir: &Path) -> Result<Arc<dyn Index>, IndexError> {
-        let index = self.0.open(dir)?;
-        let found = index.range(Bound::Unbounded, Bound::Unbounded, usize::MAX, false)?;
-        let spoil = |(key, value): (Bytes, Bytes)| -> IndexChange {
-            let mut value = value.to_vec();
-            value[0] ^= 1;
-            (key.to_vec(), Some(value))
-        };
-        let long = found.into_iter().filter(|(_, value)| value.len() >= self.1);
-        index.apply_batch(long.map(spoil).collect())?;
-        Ok(index)
-    }
-
-    fn discard(&self, dir: &Path) -> Result<(), IndexError> {
-        self.0.discard(dir)
+fn unchecked() -> StateOptions {
+    StateOptions {
+        check_at_open_bytes: 0,
+        ..small_options()
     }
 }
 
-#[test]
-fn a_damaged_index_is_rebuilt_from_the_files() {
-    for damaged_from in [0, BLOCK_BYTES_MIN] {
-        let rested = rested();
-        let spoiled = Spoiled(MemoryIndexFactory::new(), damaged_from);
-        let factory: Arc<dyn IndexFactory> = Arc::new(spoiled);
-        let expected = all(&rested.store.view());
-        let digest = rested.store.digests().last().copied();
-        let first = Rig::on(
-            rested.disk.crash(CrashLoss::Nothing),
-            factory,
-            small_options(),
-        );
-        let disk = first.disk.crash(CrashLoss::Nothing);
-        let again = first.reopen(disk);
-        assert!(all(&again.store.view()) == expected);
-        assert_eq!(again.store.digests().last().copied(), digest);
-    }
-}
-
-fn index_with_a_value(factory: &SledIndexFactory, dir: &Path) -> Arc<dyn Index> {
-    let index = factory.open(dir).unwrap();
-    index
-        .apply_batch(vec![(b"key".to_vec(), Some(b"value".to_vec()))])
-        .unwrap();
-    index
-}
-
-#[test]
-fn an_index_that_was_not_closed_in_order_is_rebuilt() {
-    let directory = tempfile::tempdir().unwrap();
-    let dir = directory.path().join("index-1");
-    let factory = SledIndexFactory::new(1 << 20);
-    let fill = || index_with_a_value(&factory, &dir).flush().unwrap();
-    let value = |dir: &Path| factory.open(dir).unwrap().get(b"key").unwrap();
-    fill();
-    assert_eq!(value(&dir).as_deref(), Some(&b"value"[..]), "closed");
-    // The copy has the files that a killed process would leave.
-    let open = factory.open(&dir).unwrap();
-    let killed = directory.path().join("killed");
-    copy_all(&dir, &killed);
-    assert_eq!(value(&killed), None, "left open");
-    drop(open);
-    assert_eq!(value(&dir).as_deref(), Some(&b"value"[..]), "closed again");
-    // A database that cannot be opened is deleted.
-    fs::remove_file(dir.join("sled").join("db")).unwrap();
-    fs::create_dir(dir.join("sled").join("db")).unwrap();
-    assert_eq!(value(&dir), None, "after damage");
-    fill();
-    assert_eq!(value(&dir).as_deref(), Some(&b"value"[..]));
-}
-
-/// Older versions wrote the machine's boot id into the marker of an open index.
-#[test]
-fn an_index_that_an_older_program_left_open_is_rebuilt() {
-    let directory = tempfile::tempdir().unwrap();
-    let dir = directory.path().join("index-1");
-    let factory = SledIndexFactory::new(1 << 20);
-    drop(index_with_a_value(&factory, &dir));
-    let boot = "ea305477-0d12-4bbb-ac06-cd697740565c mount 2147483677";
-    fs::write(dir.join("life"), boot).unwrap();
-    assert_eq!(factory.open(&dir).unwrap().get(b"key").unwrap(), None);
-}
-
-#[test]
-fn an_index_that_somebody_has_open_is_waited_for_and_never_thrown_away() {
-    let directory = tempfile::tempdir().unwrap();
-    let dir = directory.path().join("index-1");
-    let factory = SledIndexFactory::new(1 << 20);
-    let index = index_with_a_value(&factory, &dir);
-    let impatient = factory.clone().with_lock_wait(Duration::from_millis(50));
-    let refused = impatient.open(&dir).map(|_| ()).unwrap_err();
-    assert!(refused.to_string().contains("locked"), "{refused}");
-    let waiting = {
-        let (factory, dir) = (factory.clone(), dir.clone());
-        std::thread::spawn(move || factory.open(&dir).unwrap().get(b"key").unwrap())
-    };
-    std::thread::sleep(Duration::from_millis(100));
-    drop(index);
-    let found = waiting.join().unwrap();
-    assert_eq!(found.as_deref(), Some(&b"value"[..]));
-}
-
-fn copy_all(from: &Path, to: &Path) {
-    fs::create_dir_all(to).unwrap();
-    for entry in fs::read_dir(from).unwrap() {
-        let entry = entry.unwrap();
-        let target = to.join(entry.file_name());
-        if entry.file_type().unwrap().is_dir() {
-            copy_all(&entry.path(), &target);
-        } else {
-            fs::copy(entry.path(), target).unwrap();
+/// Reads everything in each way. Each answer must be right. Returns the errors.
+fn read_all(rig: &Rig, model: &Model, what: &str) -> Vec<StateFault> {
+    let view = rig.store.view();
+    let mut faults = Vec::new();
+    let absent = (0..12).map(|run| run_key(run, 7));
+    for key in model.keys().cloned().chain(absent) {
+        match view.get(&key) {
+            Ok(found) => assert_eq!(found.as_deref(), model.get(&key), "{what}"),
+            Err(fault) => faults.push(fault),
         }
     }
+    for reverse in [false, true] {
+        match view.scan(Bound::Unbounded, Bound::Unbounded, usize::MAX, reverse) {
+            Ok(found) => {
+                let found = found.into_iter().map(|(key, text)| (key, (*text).clone()));
+                assert!(found.collect::<Model>() == *model, "{what}");
+            }
+            Err(fault) => faults.push(fault),
+        }
+    }
+    faults
+}
+
+fn assert_names(error: &StateError, path: &Path) {
+    let named = matches!(error, StateError::Damaged { file, .. } if file == path);
+    assert!(named, "{}: {error}", path.display());
+}
+
+#[test]
+fn a_flipped_bit_in_an_unchecked_file_never_gives_a_wrong_answer() {
+    let mut rig = rested(Rig::new(unchecked()));
+    let model = all(&rig.store.view());
+    let (mut at_opening, mut by_reads, mut by_checks) = (0, 0, 0);
+    for file in rig.manifest().files() {
+        let path = rig.dir.join(&file.name);
+        // The smallest page is longer than this step.
+        for offset in (0..file.len).step_by(7) {
+            let (bit, what) = ((offset % 8) as u8, format!("{} at {offset}", file.name));
+            let disk = rig.disk.crash(CrashLoss::Nothing);
+            disk.flip_bit(&path, offset, bit).unwrap();
+            if let Err(error) = open(&disk, &rig.factory, &rig.dir, rig.options) {
+                assert_names(&error, &path);
+                at_opening += 1;
+            } else {
+                rig = rig.reopen(disk.clone());
+                let faults = read_all(&rig, &model, &what);
+                for fault in &faults {
+                    let named =
+                        matches!(fault, StateFault::Unreadable(text) if text.contains(&file.name));
+                    assert!(named, "{what}: {fault}");
+                }
+                if !faults.is_empty() {
+                    assert_names(&rig.keeper.step().unwrap_err(), &path);
+                    assert!(!rig.store.wait_for_room(), "{what}");
+                    by_reads += 1;
+                }
+                rig = rig.reopen(disk.clone());
+                assert_names(&rig.keeper.check_files().unwrap_err(), &path);
+                by_checks += 1;
+            }
+            disk.flip_bit(&path, offset, bit).unwrap();
+        }
+    }
+    let found = format!("{at_opening} at opening, {by_reads} by reads, {by_checks} by checks");
+    assert!(by_reads > 300 && by_reads > at_opening, "{found}");
+}
+
+/// Returns a restarted store with a flipped bit in the first page of its base, and the file's path.
+fn with_hidden_damage() -> (Rig, PathBuf) {
+    let rig = rested(Rig::new(unchecked()));
+    let path = rig.dir.join(&rig.manifest().files().next().unwrap().name);
+    rig.disk.flip_bit(&path, 60, 1).unwrap();
+    (rig.restart(), path)
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_idle_keeper_finds_damage_that_nobody_reads() {
+    let (Rig { store, keeper, .. }, path) = with_hidden_damage();
+    let ended = tokio::time::timeout(Duration::from_secs(3_600), keeper.run_on_task()).await;
+    assert_names(&ended.unwrap().unwrap_err(), &path);
+    assert!(!store.wait_for_room());
+}
+
+#[test]
+fn a_merge_does_not_copy_damage_into_a_new_file() {
+    let (mut rig, path) = with_hidden_damage();
+    let mut numbers = Numbers::new(1);
+    rig.apply(super::fixture::puts(100..200, 400, &mut numbers));
+    rig.mark();
+    assert_names(&rig.keeper.settle().unwrap_err(), &path);
 }

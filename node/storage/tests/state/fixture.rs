@@ -2,14 +2,16 @@
 
 use bytes::Bytes;
 use std::collections::BTreeMap;
-use std::ops::{Bound, Range};
+use std::ops::{Bound, Range, RangeBounds};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
 use steadfast_storage::Position;
-use steadfast_storage::disk::{Disk, SimulatedDisk};
+use steadfast_storage::disk::{CrashLoss, Disk, SimulatedDisk};
+use steadfast_storage::format::Format;
 use steadfast_storage::state::{
-    DecodeError, IndexFactory, Keeper, Key, MemoryIndexFactory, Record, StateError, StateOptions,
-    StateStore, View,
+    DecodeError, IndexFactory, Keeper, Key, Manifest, MemoryIndexFactory, Record, StateError,
+    StateOptions, StateStore, View,
 };
 
 /// A record whose encoding is its own bytes, after a version byte.
@@ -35,10 +37,9 @@ impl Record for Text {
     }
 }
 
-/// Groups keys that begin with 1 by their first 5 bytes (a run), and all others by the first 2 (an
-/// index family).
-pub(crate) fn grouping(key: &[u8]) -> usize {
-    key.len().min(if key.first() == Some(&1) { 5 } else { 2 })
+/// Groups keys that begin with 1 by their first 5 bytes (a run). Other keys have no group.
+pub(crate) fn grouping(key: &[u8]) -> Option<usize> {
+    (key.first() == Some(&1) && key.len() >= 5).then_some(5)
 }
 
 pub(crate) fn run_key(run: u32, record: u16) -> Key {
@@ -54,12 +55,17 @@ pub(crate) fn family_key(family: u8, number: u64) -> Key {
     Bytes::from(key)
 }
 
-/// Small blocks and batches, so that splits, moves and merges happen with little data.
+/// Tiny sizes, so that little data has several pages, files, layers and dead ranges. The families 0
+/// and 3 are indexed.
 pub(crate) fn small_options() -> StateOptions {
     StateOptions {
-        block_bytes: 400,
-        index_block_bytes: 800,
-        batch_records: 8,
+        indexed: &[&[2, 0], &[2, 3]],
+        index_records: 16,
+        page_bytes: 256,
+        large_bytes: 500,
+        file_bytes: 2_000,
+        cache_bytes: 16_000,
+        dead_range_records: 4,
         merge_min_bytes: 3_000,
         merge_max_deltas: 7,
         ..StateOptions::new(grouping)
@@ -92,14 +98,18 @@ impl Numbers {
         }
     }
 
+    /// Returns a value that does not compress.
+    pub(crate) fn noise(&mut self, bytes: u64) -> Text {
+        Text((0..bytes).map(|_| self.below(256) as u8).collect())
+    }
+
     pub(crate) fn value(&mut self) -> Text {
-        let length = match self.below(60) {
-            0 => 100_000 + self.below(60_000),
-            1..=3 => self.below(2_000),
+        let length = match self.below(300) {
+            0 => return Text(vec![self.below(256) as u8; 70_000]),
+            1..=15 => self.below(2_000),
             _ => self.below(60),
         };
-        let byte = u8::try_from(self.below(256)).unwrap();
-        Text(vec![byte; usize::try_from(length).unwrap()])
+        self.noise(length)
     }
 
     /// Returns random changes for an entry, mostly puts.
@@ -127,6 +137,8 @@ pub(crate) struct Rig {
     pub(crate) factory: Arc<dyn IndexFactory>,
     pub(crate) dir: PathBuf,
     pub(crate) options: StateOptions,
+    /// The format that the store is told to write after each opening.
+    pub(crate) format: Format,
     pub(crate) store: StateStore<Text>,
     pub(crate) keeper: Keeper<Text>,
 }
@@ -140,21 +152,45 @@ impl Rig {
         )
     }
 
+    /// Returns a store that writes format 3 until [`Rig::raise`].
+    pub(crate) fn of_format_3(options: StateOptions) -> Self {
+        let factory = Arc::new(MemoryIndexFactory::new());
+        Self::in_format(SimulatedDisk::new(), factory, options, Format::Three)
+    }
+
     pub(crate) fn on(
         disk: SimulatedDisk,
         factory: Arc<dyn IndexFactory>,
         options: StateOptions,
     ) -> Self {
+        Self::in_format(disk, factory, options, Format::Four)
+    }
+
+    pub(crate) fn in_format(
+        disk: SimulatedDisk,
+        factory: Arc<dyn IndexFactory>,
+        options: StateOptions,
+        format: Format,
+    ) -> Self {
         let dir = PathBuf::from("/node/state");
         let (store, keeper) = open(&disk, &factory, &dir, options).unwrap();
+        if format == Format::Four {
+            store.raise_format();
+        }
         Self {
             disk,
             factory,
             dir,
             options,
+            format,
             store,
             keeper,
         }
+    }
+
+    pub(crate) fn raise(&mut self) {
+        self.format = Format::Four;
+        self.store.raise_format();
     }
 
     /// Simulates a restart of the process with this disk.
@@ -162,13 +198,80 @@ impl Rig {
         let Self {
             factory,
             options,
+            format,
             store,
             keeper,
             ..
         } = self;
         // The old store must be closed before the new one is opened.
         drop((store, keeper));
-        Self::on(disk, factory, options)
+        Self::in_format(disk, factory, options, format)
+    }
+
+    /// Simulates a power cut and a restart.
+    pub(crate) fn restart(self) -> Self {
+        let disk = self.disk.crash(CrashLoss::AllUnsynced);
+        self.reopen(disk)
+    }
+
+    /// Restarts, and returns a counter of the bytes that the new store reads from its disk.
+    pub(crate) fn restart_counting(self) -> (Self, Arc<AtomicU64>) {
+        let read = Arc::new(AtomicU64::new(0));
+        let counter = read.clone();
+        let disk = self.disk.crash(CrashLoss::AllUnsynced);
+        let disk = disk.with_trace(Arc::new(move |line| {
+            if line.starts_with("read ") {
+                let bytes = line.rsplit_once('+').unwrap().1.parse().unwrap();
+                counter.fetch_add(bytes, Ordering::Relaxed);
+            }
+        }));
+        (self.reopen(disk), read)
+    }
+
+    pub(crate) fn manifest(&self) -> Manifest {
+        self.store.manifest().manifest().clone()
+    }
+
+    /// Returns the bytes of all files on the disk.
+    pub(crate) fn disk_bytes(&self) -> u64 {
+        self.disk.files().iter().map(|(_, len)| len).sum()
+    }
+
+    /// Returns the number of files that merges are writing.
+    pub(crate) fn running_merges(&self) -> usize {
+        let files = self.disk.files();
+        let names = files.iter().map(|(path, _)| path.file_name().unwrap());
+        names
+            .filter(|name| name.to_string_lossy().starts_with("merge"))
+            .count()
+    }
+
+    /// Returns whether the manifest notes the progress of an unfinished merge.
+    pub(crate) fn is_half_merged(&self) -> bool {
+        let manifest = self.manifest();
+        manifest.layers.iter().any(|layer| !layer.floor.is_empty())
+    }
+
+    /// Applies changes, sets a mark, and does all work of the keeper.
+    pub(crate) fn commit(&mut self, changes: Vec<(Key, Option<Text>)>) {
+        self.apply(changes);
+        self.mark();
+        self.keeper.settle().unwrap();
+    }
+
+    /// Applies changes, sets a mark, and runs the keeper only until the mark is durable.
+    pub(crate) fn commit_unsettled(&mut self, changes: Vec<(Key, Option<Text>)>) {
+        self.apply(changes);
+        self.mark();
+        while self.store.durable().borrow().position != self.store.applied() {
+            self.keeper.step().unwrap();
+        }
+    }
+
+    /// Compares the digest that the store has kept with that of all its records.
+    pub(crate) fn assert_digest(&self, what: &str) {
+        let kept = self.store.digests().last().copied();
+        assert_eq!(kept, self.store.recompute_digest().unwrap(), "{what}");
     }
 
     pub(crate) fn next_index(&self) -> u64 {
@@ -197,6 +300,21 @@ pub(crate) fn open(
 ) -> Result<(StateStore<Text>, Keeper<Text>), StateError> {
     let disk: Arc<dyn Disk> = Arc::new(disk.clone());
     StateStore::open(disk, factory.clone(), dir, options)
+}
+
+/// Returns a put of `bytes` that do not compress for the first record of each run.
+pub(crate) fn puts(
+    runs: Range<u32>,
+    bytes: u64,
+    numbers: &mut Numbers,
+) -> Vec<(Key, Option<Text>)> {
+    runs.map(|run| (run_key(run, 0), Some(numbers.noise(bytes))))
+        .collect()
+}
+
+/// Returns a deletion of the first record of each run.
+pub(crate) fn deletions(runs: Range<u32>) -> Vec<(Key, Option<Text>)> {
+    runs.map(|run| (run_key(run, 0), None)).collect()
 }
 
 pub(crate) fn change_model(model: &mut Model, changes: &[(Key, Option<Text>)]) {
@@ -242,47 +360,68 @@ pub(crate) fn assert_same(view: &View<Text>, model: &Model, what: &str) {
 
 /// Compares random reads and scans of a view with the model.
 pub(crate) fn assert_reads(view: &View<Text>, model: &Model, numbers: &mut Numbers, what: &str) {
-    for _ in 0..4 {
+    let bound = |numbers: &mut Numbers| match numbers.below(5) {
+        0 => Bound::Unbounded,
+        1 | 2 => Bound::Excluded(numbers.key()),
+        _ => Bound::Included(numbers.key()),
+    };
+    for _ in 0..2 {
         let key = numbers.key();
         let found = view.get(&key).unwrap().map(|value| (*value).clone());
         assert_eq!(found.as_ref(), model.get(&key), "{what}: get {key:?}");
-        let bound = |numbers: &mut Numbers| match numbers.below(5) {
-            0 => Bound::Unbounded,
-            1 | 2 => Bound::Excluded(numbers.key()),
-            _ => Bound::Included(numbers.key()),
-        };
-        let (from, to) = (bound(numbers), bound(numbers));
-        let limit = usize::try_from(numbers.below(40)).unwrap();
-        let reverse = numbers.below(2) == 0;
-        let slice = |bound: &Bound<Key>| bound.clone().map(|key| key.to_vec());
-        let (from, to) = (slice(&from), slice(&to));
-        let (from, to) = (
-            from.as_ref().map(Vec::as_slice),
-            to.as_ref().map(Vec::as_slice),
-        );
-        let found = view.scan(from, to, limit, reverse).unwrap();
-        let inside = |key: &Key| {
-            let after = match from {
-                Bound::Included(from) => key >= from,
-                Bound::Excluded(from) => key > from,
-                Bound::Unbounded => true,
-            };
-            let before = match to {
-                Bound::Included(to) => key <= to,
-                Bound::Excluded(to) => key < to,
-                Bound::Unbounded => true,
-            };
-            after && before
-        };
-        let mut expected: Vec<_> = model.iter().filter(|(key, _)| inside(key)).collect();
-        if reverse {
-            expected.reverse();
+        for range in [(bound(numbers), bound(numbers)), around_a_group(numbers)] {
+            let limit = usize::try_from(numbers.below(40)).unwrap();
+            assert_scan(view, model, &range, limit, numbers.below(2) == 0, what);
         }
-        expected.truncate(limit);
-        let found: Vec<_> = found.iter().map(|(key, value)| (key, &**value)).collect();
-        assert!(
-            found == expected,
-            "{what}: scan {from:?} {to:?} limit {limit} reverse {reverse}"
-        );
     }
+}
+
+/// Returns a range within a run, which may be missing, or one that just reaches into the next run.
+fn around_a_group(numbers: &mut Numbers) -> (Bound<Key>, Bound<Key>) {
+    let run = u32::try_from(numbers.below(14)).unwrap();
+    let record = u16::try_from(numbers.below(30)).unwrap();
+    let from = match numbers.below(3) {
+        0 => Bound::Included(run_key(run, 0).slice(..5)),
+        1 => Bound::Included(run_key(run, record)),
+        _ => Bound::Excluded(run_key(run, record)),
+    };
+    let to = match numbers.below(5) {
+        0 => Bound::Excluded(run_key(run + 1, 0).slice(..5)),
+        1 => Bound::Included(run_key(run + 1, 0)),
+        2 => Bound::Excluded(run_key(run + 1, 3)),
+        3 => Bound::Included(run_key(run, record + 10)),
+        _ => Bound::Excluded(run_key(run, record + 10)),
+    };
+    (from, to)
+}
+
+/// Compares `scan` and `keys` of a range with the model.
+pub(crate) fn assert_scan(
+    view: &View<Text>,
+    model: &Model,
+    range: &(Bound<Key>, Bound<Key>),
+    limit: usize,
+    reverse: bool,
+    what: &str,
+) {
+    let inside = model.iter().filter(|(key, _)| range.contains(*key));
+    let mut expected: Vec<_> = inside.collect();
+    if reverse {
+        expected.reverse();
+    }
+    expected.truncate(limit);
+    let from = range.0.as_ref().map(|key| &key[..]);
+    let to = range.1.as_ref().map(|key| &key[..]);
+    let keys = view.keys(from, to, limit, reverse).unwrap();
+    assert_eq!(
+        keys.iter().collect::<Vec<_>>(),
+        expected.iter().map(|(key, _)| *key).collect::<Vec<_>>(),
+        "{what}: keys {range:?} limit {limit} reverse {reverse}"
+    );
+    let found = view.scan(from, to, limit, reverse).unwrap();
+    let found: Vec<_> = found.iter().map(|(key, value)| (key, &**value)).collect();
+    assert!(
+        found == expected,
+        "{what}: scan {range:?} limit {limit} reverse {reverse}"
+    );
 }

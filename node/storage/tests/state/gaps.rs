@@ -2,22 +2,22 @@
 //! accumulate there.
 
 use super::fixture::{
-    Model, Numbers, Rig, Text, assert_same, change_model, family_key, small_options,
+    Model, Numbers, Rig, Text, assert_same, assert_scan, change_model, family_key, small_options,
 };
 use bytes::Bytes;
 use std::ops::Bound;
 use std::sync::Arc;
 use steadfast_storage::disk::{CrashLoss, SimulatedDisk};
-use steadfast_storage::state::{Key, MemoryIndexFactory, StateStore, View};
+use steadfast_storage::state::{Key, MemoryIndexFactory, StateOptions, StateStore, View};
 
 /// Returns the first records of queue `family`, oldest first.
-fn front(view: &View<Text>, family: u8, limit: usize) -> Vec<(Key, Arc<Text>)> {
+pub(crate) fn front(view: &View<Text>, family: u8, limit: usize) -> Vec<(Key, Arc<Text>)> {
     let (from, to) = (family_key(family, 0), family_key(family + 1, 0));
     view.scan(Bound::Included(&from), Bound::Excluded(&to), limit, false)
         .unwrap()
 }
 
-fn front_of(model: &Model, family: u8, limit: usize) -> Vec<(Key, Arc<Text>)> {
+pub(crate) fn front_of(model: &Model, family: u8, limit: usize) -> Vec<(Key, Arc<Text>)> {
     model
         .range(family_key(family, 0)..family_key(family + 1, 0))
         .take(limit)
@@ -94,7 +94,8 @@ fn run(seed: u64) {
     let mut next = 1_000;
     for step in 0..1_200 {
         let what = format!("seed {seed} step {step}");
-        let family = u8::try_from(numbers.below(2)).unwrap();
+        // Family 0 is indexed, 1 is resident, and only the files have 2.
+        let family = u8::try_from(numbers.below(3)).unwrap();
         let mut changes = Vec::new();
         match numbers.below(40) {
             0..=15 => {
@@ -181,4 +182,76 @@ fn install(from: &StateStore<Text>, to: &StateStore<Text>) {
         staging.write(&missing.name, 0, &bytes).unwrap();
     }
     to.install(staging.finish().unwrap()).unwrap();
+}
+
+const ROW: std::ops::Range<u64> = 10..1_010;
+
+/// Returns a restarted store with a long row of tombstones in family 2, which has no index. Several
+/// marks have deleted the row, and the large values behind it keep a new base from being due.
+fn with_a_dead_row() -> (Rig, Model) {
+    let mut rig = Rig::new(StateOptions {
+        merge_min_bytes: 1 << 40,
+        ..small_options()
+    });
+    let mut model = Model::new();
+    let mut numbers = Numbers::new(1);
+    let records = (0..ROW.end + 10).map(|number| (family_key(2, number), Some(text())));
+    let mut changes: Vec<_> = records.collect();
+    changes.extend((0..50).map(|number| (family_key(5, number), Some(numbers.noise(10_000)))));
+    change_model(&mut model, &changes);
+    rig.commit(changes);
+    for first in ROW.step_by(100) {
+        let row = (first..first + 100).map(|number| (family_key(2, number), None));
+        let changes: Vec<_> = row.collect();
+        change_model(&mut model, &changes);
+        rig.commit(changes);
+    }
+    assert_eq!(rig.manifest().layers[0].mark, 1, "the base has the records");
+    (rig.restart(), model)
+}
+
+fn whole_family() -> (Bound<Key>, Bound<Key>) {
+    (
+        Bound::Included(family_key(2, 0)),
+        Bound::Excluded(family_key(3, 0)),
+    )
+}
+
+#[test]
+fn the_first_scan_after_a_restart_jumps_over_a_long_row_of_tombstones() {
+    for reverse in [false, true] {
+        let (rig, model) = with_a_dead_row();
+        let before = rig.store.counters();
+        assert_scan(&rig.store.view(), &model, &whole_family(), 15, reverse, "");
+        let after = rig.store.counters();
+        let pages = after.pages_read - before.pages_read;
+        assert!(after.dead_passed < 50, "reverse {reverse}: {after:?}");
+        assert!((1..50).contains(&pages), "reverse {reverse}: {pages} pages");
+    }
+}
+
+#[test]
+fn a_put_into_a_row_of_tombstones_is_found() {
+    let (mut rig, mut model) = with_a_dead_row();
+    let check = |rig: &Rig, model: &Model, what| {
+        for reverse in [false, true] {
+            assert_scan(&rig.store.view(), model, &whole_family(), 99, reverse, what);
+        }
+    };
+    for number in [500, ROW.start, ROW.end - 1, 501, 109, 110] {
+        let changes = vec![(family_key(2, number), Some(text()))];
+        change_model(&mut model, &changes);
+        rig.apply(changes);
+        check(&rig, &model, "in the overlay");
+        rig.mark();
+        check(&rig, &model, "frozen");
+        rig.keeper.settle().unwrap();
+        check(&rig, &model, "in a file");
+        rig = rig.restart();
+        check(&rig, &model, "after a restart");
+        assert!(
+            rig.store.counters().dead_passed < 100,
+            "the rest stays dead"
+        );
+    }
 }

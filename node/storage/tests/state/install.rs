@@ -2,6 +2,7 @@
 
 use super::fixture::{Numbers, Rig, Text, all, run_key, small_options};
 use steadfast_storage::disk::{CrashLoss, Disk};
+use steadfast_storage::format::Format;
 use steadfast_storage::state::{Manifest, PinnedManifest, Staged, Staging, StateError};
 
 fn grow(rigs: &mut [&mut Rig], numbers: &mut Numbers, marks: u32) {
@@ -79,7 +80,7 @@ fn only_missing_files_are_asked_for() {
         merge_min_bytes: 1 << 40,
         ..small_options()
     };
-    let (mut source, mut target) = (Rig::new(options), Rig::new(options));
+    let (mut source, mut target) = (Rig::of_format_3(options), Rig::of_format_3(options));
     let mut numbers = Numbers::new(43);
     grow(&mut [&mut source, &mut target], &mut numbers, 5);
     grow(&mut [&mut source], &mut numbers, 2);
@@ -87,10 +88,13 @@ fn only_missing_files_are_asked_for() {
         .store
         .stage(source.store.manifest().manifest().clone())
         .unwrap();
-    assert_eq!(
-        staging.missing(),
-        &source.store.manifest().manifest().deltas[5..]
-    );
+    let (own, all_files) = (target.manifest(), source.manifest());
+    let (shared, lacking): (Vec<_>, Vec<_>) = all_files
+        .files()
+        .cloned()
+        .partition(|file| own.files().any(|own| own == file));
+    assert!(!shared.is_empty() && !lacking.is_empty());
+    assert_eq!(staging.missing(), lacking);
     let staged = receive(staging, &source.store.manifest()).unwrap();
     target.store.install(staged).unwrap();
     assert!(all(&target.store.view()) == all(&source.store.view()));
@@ -124,7 +128,7 @@ fn a_wrong_or_incomplete_transfer_is_refused_and_changes_nothing() {
     );
 
     let mut evil = manifest.clone();
-    evil.deltas[0].name = "delta-../../etc".to_owned();
+    evil.layers[0].files[0].entry.name = "delta-../../etc".to_owned();
     assert!(matches!(
         target.store.stage(evil),
         Err(StateError::Staged(_))
@@ -213,7 +217,7 @@ fn pinned_files_outlive_merges_and_are_removed_after() {
         .files()
         .map(|file| file.name.clone())
         .collect();
-    while rig.store.counters().merges < 2 {
+    while rig.manifest().files().any(|file| file.name == names[0]) {
         grow(&mut [&mut rig], &mut numbers, 1);
     }
     for name in &names {
@@ -290,4 +294,26 @@ fn a_node_that_catches_up_by_the_log_removes_its_staged_files() {
     assert!(target.disk.exists(&staged).unwrap());
     grow(&mut [&mut target], &mut Numbers::new(52), 1);
     assert!(!target.disk.exists(&staged).unwrap());
+}
+
+#[test]
+fn an_installed_state_keeps_its_format_and_goes_on_in_it() {
+    let mut numbers = Numbers::new(53);
+    for format in [Format::Three, Format::Four] {
+        let mut source = Rig::of_format_3(small_options());
+        grow(&mut [&mut source], &mut numbers, 6);
+        if format == Format::Four {
+            source.raise();
+        }
+        grow(&mut [&mut source], &mut numbers, 1);
+        let mut target = Rig::of_format_3(small_options());
+        target.store.install(transfer(&source, &target)).unwrap();
+        for _ in 0..2 {
+            assert_eq!(target.store.digests().last(), source.store.digests().last());
+            grow(&mut [&mut source, &mut target], &mut numbers, 3);
+            assert_eq!(target.manifest().format, format);
+            assert!(all(&target.store.view()) == all(&source.store.view()));
+            target = target.restart();
+        }
+    }
 }

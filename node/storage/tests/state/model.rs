@@ -8,117 +8,192 @@ use std::collections::BTreeMap;
 use std::path::Path;
 use std::sync::Arc;
 use steadfast_storage::disk::CrashLoss;
+use steadfast_storage::format::Format;
 use steadfast_storage::state::{
-    IndexFactory, KeeperStep, MemoryIndexFactory, SledIndexFactory, StateOptions, StateStore,
+    IndexFactory, KeeperStep, SledIndexFactory, StateOptions, StateStore, View,
 };
 
-/// The model at each position to which a restart can return.
-type Past = BTreeMap<u64, Model>;
+const STEPS: u32 = 300;
 
-#[expect(clippy::too_many_lines, reason = "one match over random steps")]
-fn run(seed: u64, steps: u32, options: StateOptions) {
-    let memory = Arc::new(MemoryIndexFactory::new());
-    let factory: Arc<dyn IndexFactory> = memory.clone();
-    let mut rig = Rig::on(
-        steadfast_storage::disk::SimulatedDisk::new(),
-        factory,
-        options,
-    );
-    let mut numbers = Numbers::new(seed);
-    let mut model = Model::new();
-    let mut past = Past::from([(0, Model::new())]);
-    let mut views = Vec::new();
-    for step in 0..steps {
-        let what = format!("seed {seed} step {step}");
-        match numbers.below(20) {
+/// Counts the situations that the runs have reached.
+#[derive(Debug, Default)]
+struct Reached {
+    merges: u64,
+    layers_of_several_files: u32,
+    half_merged: u32,
+    half_merged_restarts: u32,
+    index_scans: u64,
+}
+
+impl Reached {
+    /// Adds the counters of a store before it closes.
+    fn count(&mut self, rig: &Rig) {
+        self.merges += rig.store.counters().merges;
+        self.index_scans += rig.store.counters().index_scans;
+    }
+}
+
+/// A store, and the records that it must show.
+struct Walk {
+    rig: Rig,
+    numbers: Numbers,
+    model: Model,
+    /// The model at each position to which a restart can return.
+    past: BTreeMap<u64, Model>,
+    views: Vec<(View<Text>, Model)>,
+}
+
+impl Walk {
+    fn step(&mut self) {
+        let Self {
+            rig,
+            numbers,
+            model,
+            past,
+            views,
+        } = self;
+        match numbers.below(19) {
             0..=9 => {
                 let changes = numbers.changes();
-                change_model(&mut model, &changes);
+                change_model(model, &changes);
                 rig.apply(changes);
-                past.insert(rig.store.applied().unwrap().index, model.clone());
             }
-            10 | 11 => {
-                if !rig.store.frozen_full() {
-                    rig.mark();
-                }
+            10..=12 if !rig.store.frozen_full() => {
+                rig.mark();
+                past.insert(rig.next_index() - 1, model.clone());
             }
-            12..=15 => {
+            10..=15 => {
                 for _ in 0..numbers.below(12) {
                     rig.keeper.step().unwrap();
                 }
             }
             16 | 17 => views.push((rig.store.view(), model.clone())),
-            18 => {
-                if numbers.below(8) == 0 {
-                    views.clear();
-                    if numbers.below(3) == 0 {
-                        memory.lose_all();
-                    }
-                    let disk = rig.disk.crash(CrashLoss::Nothing);
-                    rig = rig.reopen(disk);
-                    let applied = rig.store.applied().map_or(0, |applied| applied.index);
-                    model = past[&applied].clone();
-                    if applied > 0 {
-                        assert_eq!(
-                            rig.store.meta(),
-                            Bytes::from(format!("meta {applied}")),
-                            "{what}"
-                        );
-                    }
-                    assert_same(&rig.store.view(), &model, &what);
-                }
-            }
-            _ => {
-                if views.len() > 3 {
-                    views.remove(usize::try_from(numbers.below(3)).unwrap());
-                }
-            }
+            _ => {}
         }
-        assert_reads(&rig.store.view(), &model, &mut numbers, &what);
-        if let Some((view, model)) = views.get(usize::try_from(numbers.below(5)).unwrap()) {
-            assert_reads(view, model, &mut numbers, &format!("{what}, an old view"));
-        }
-        if numbers.below(30) == 0 {
-            for (view, model) in &views {
-                assert_same(view, model, &format!("{what}, an old view"));
-            }
+        if views.len() > 4 {
+            views.remove(usize::try_from(numbers.below(3)).unwrap());
         }
     }
-    rig.mark();
-    rig.keeper.settle().unwrap();
-    assert_same(&rig.store.view(), &model, &format!("seed {seed}, at rest"));
-    for (view, model) in &views {
-        assert_same(view, model, &format!("seed {seed}, an old view at rest"));
+
+    fn restart(mut self, what: &str) -> Self {
+        self.views.clear();
+        let disk = self.rig.disk.crash(CrashLoss::Nothing);
+        self.rig = self.rig.reopen(disk);
+        let applied = self.rig.next_index() - 1;
+        self.model = self.past[&applied].clone();
+        if applied > 0 {
+            assert_eq!(self.rig.store.meta(), format!("meta {applied}"), "{what}");
+        }
+        assert_same(&self.rig.store.view(), &self.model, what);
+        self.rig.assert_digest(what);
+        self
     }
-    let digest = rig.store.digests().last().copied();
-    assert_eq!(digest, rig.store.recompute_digest().unwrap(), "seed {seed}");
-    assert_eq!(rig.keeper.step().unwrap(), KeeperStep::Idle);
+
+    fn check(&mut self, what: &str) {
+        let Self {
+            rig,
+            numbers,
+            model,
+            views,
+            ..
+        } = self;
+        assert_reads(&rig.store.view(), model, numbers, what);
+        if let Some((view, model)) = views.get(usize::try_from(numbers.below(8)).unwrap()) {
+            assert_reads(view, model, numbers, &format!("{what}, an old view"));
+        }
+    }
+
+    fn finish(mut self, what: &str) {
+        self.rig.commit(Vec::new());
+        let rig = &mut self.rig;
+        assert_same(&rig.store.view(), &self.model, what);
+        for (view, model) in &self.views {
+            assert_same(view, model, &format!("{what}, an old view"));
+        }
+        rig.assert_digest(what);
+        assert_eq!(rig.keeper.step().unwrap(), KeeperStep::Idle);
+        assert_eq!(rig.manifest().format, rig.format, "{what}");
+        assert!(!rig.is_half_merged(), "{what}");
+        let counters = rig.store.counters();
+        assert!(
+            counters.deltas < rig.options.merge_max_deltas as u64,
+            "{what}"
+        );
+        rig.keeper.check_files().unwrap();
+    }
+}
+
+/// Walks once for each seed, and raises the format at the step `raised_at`.
+fn run(seeds: std::ops::Range<u64>, raised_at: u32, options: StateOptions) -> Reached {
+    let mut reached = Reached::default();
+    for seed in seeds {
+        let mut walk = Walk {
+            rig: Rig::of_format_3(options),
+            numbers: Numbers::new(seed),
+            model: Model::new(),
+            past: BTreeMap::from([(0, Model::new())]),
+            views: Vec::new(),
+        };
+        for step in 0..STEPS {
+            let what = format!("seed {seed} step {step}");
+            if step == raised_at {
+                walk.rig.raise();
+            }
+            walk.step();
+            let half_merged = walk.rig.is_half_merged();
+            reached.half_merged += u32::from(half_merged);
+            if walk.numbers.below(if half_merged { 20 } else { 150 }) == 0 {
+                reached.half_merged_restarts += u32::from(half_merged);
+                reached.count(&walk.rig);
+                walk = walk.restart(&what);
+            }
+            walk.check(&what);
+            let manifest = walk.rig.manifest();
+            assert!(
+                manifest.format == Format::Three || step >= raised_at,
+                "{what}"
+            );
+            let several = manifest.layers.iter().any(|layer| layer.files.len() > 1);
+            reached.layers_of_several_files += u32::from(several);
+        }
+        reached.count(&walk.rig);
+        walk.finish(&format!("seed {seed}, at rest"));
+    }
     assert!(
-        rig.store.counters().deltas < options.merge_max_deltas as u64,
-        "seed {seed}"
+        reached.merges > 10 && reached.index_scans > 10,
+        "{reached:?}"
     );
+    reached
 }
 
 #[test]
-fn the_state_is_what_was_applied_through_marks_views_and_restarts() {
-    for seed in 1..=40 {
-        run(seed, 150, small_options());
-    }
+fn format_3_shows_what_was_applied_through_marks_views_and_restarts() {
+    let reached = run(1..13, STEPS, small_options());
+    assert_eq!(reached.layers_of_several_files + reached.half_merged, 0);
+}
+
+#[test]
+fn format_4_shows_what_was_applied_through_marks_views_and_restarts() {
+    let reached = run(21..45, 0, small_options());
+    assert!(reached.layers_of_several_files > 100, "{reached:?}");
+    assert!(reached.half_merged_restarts > 5, "{reached:?}");
+}
+
+#[test]
+fn a_raise_of_the_format_changes_no_answer() {
+    let reached = run(61..77, STEPS / 2, small_options());
+    assert!(reached.half_merged > 10, "{reached:?}");
 }
 
 #[test]
 fn deltas_are_merged_into_one_while_the_base_is_big() {
-    for seed in 101..=115 {
-        run(
-            seed,
-            200,
-            StateOptions {
-                merge_min_bytes: 1 << 40,
-                merge_max_deltas: 4,
-                ..small_options()
-            },
-        );
-    }
+    let options = StateOptions {
+        merge_min_bytes: 1 << 40,
+        merge_max_deltas: 4,
+        ..small_options()
+    };
+    run(101..107, STEPS, options);
+    run(111..121, 0, options);
 }
 
 #[test]
@@ -149,11 +224,14 @@ fn sled_and_the_model_of_it_show_the_same() {
             memory.store.digests().last(),
             "round {round}"
         );
+        let front = |rig: &Rig| super::gaps::front(&rig.store.view(), 0, 10);
+        assert_eq!(front(&sled), front(&memory), "round {round}");
         if round == 20 {
             let disk = sled.disk.crash(CrashLoss::Nothing);
             sled = sled.reopen(disk);
         }
     }
+    assert!(sled.store.counters().index_scans > 0);
     assert!(all(&sled.store.view()) == all(&memory.store.view()));
 }
 
@@ -174,10 +252,6 @@ impl IndexFactory for InDirectory {
     ) -> Result<Arc<dyn steadfast_storage::state::Index>, steadfast_storage::state::IndexError>
     {
         self.0.open(&self.real(dir))
-    }
-
-    fn discard(&self, dir: &Path) -> Result<(), steadfast_storage::state::IndexError> {
-        self.0.discard(&self.real(dir))
     }
 }
 

@@ -1,39 +1,106 @@
 //! Tests merges and transfers on a disk that is nearly full.
 
-use super::fixture::{Rig, Text, all, run_key, small_options};
+use super::fixture::{Numbers, Rig, all, deletions, puts, small_options};
 use std::ops::Range;
 use steadfast_storage::disk::CrashLoss;
-use steadfast_storage::state::StateError;
+use steadfast_storage::state::{KeeperStep, StateError, StateOptions};
 
 const RECORDS: u32 = 850;
-const RECORD_BYTES: usize = 10_000;
+const RECORD_BYTES: u64 = 10_000;
 const DISK_BYTES: u64 = 10_000_000;
 
-fn mark(rig: &Rig, runs: Range<u32>, bytes: Option<usize>) {
-    let value = bytes.map(|bytes| Text(vec![7; bytes]));
-    rig.apply(runs.map(|run| (run_key(run, 0), value.clone())).collect());
+fn mark(rig: &Rig, runs: Range<u32>, bytes: Option<u64>) {
+    let mut numbers = Numbers::new(rig.next_index());
+    rig.apply(match bytes {
+        Some(bytes) => puts(runs, bytes, &mut numbers),
+        None => deletions(runs),
+    });
     rig.mark();
 }
 
-/// Returns a store whose first delta will fill 85 % of the disk, and make a new base due.
+fn options() -> StateOptions {
+    StateOptions {
+        page_bytes: 16 << 10,
+        file_bytes: 100_000,
+        ..small_options()
+    }
+}
+
+/// Returns a store of format 3 whose second delta will fill 85 % of the disk, and make a new base
+/// due.
 fn filled() -> Rig {
-    let mut options = small_options();
-    options.block_bytes = 16 << 10;
-    let rig = Rig::new(options);
+    let rig = Rig::of_format_3(options());
     rig.disk.set_capacity(DISK_BYTES);
+    mark(&rig, 0..1, Some(1));
     mark(&rig, 0..RECORDS, Some(RECORD_BYTES));
     rig
 }
 
 fn merges_now(rig: &Rig) -> bool {
-    rig.disk
-        .files()
-        .iter()
-        .any(|(path, _)| path.ends_with("merge.tmp"))
+    rig.running_merges() > 0
 }
 
 fn has_base(rig: &Rig) -> bool {
-    rig.store.manifest().manifest().base.is_some()
+    rig.manifest()
+        .files()
+        .any(|file| file.name.starts_with("base-"))
+}
+
+/// Returns a store of format 4 that has grown to 85 % of its disk.
+fn grown() -> Rig {
+    let mut rig = Rig::new(options());
+    rig.disk.set_capacity(DISK_BYTES);
+    for first in (0..RECORDS).step_by(10) {
+        mark(&rig, first..first + 10, Some(RECORD_BYTES));
+        rig.keeper.settle().unwrap();
+    }
+    assert!(rig.disk_bytes() >= DISK_BYTES / 100 * 85);
+    rig
+}
+
+#[test]
+fn a_disk_that_is_85_percent_full_merges_in_format_4() {
+    let mut rig = grown();
+    let base = rig.manifest().layers[0].mark;
+    let mut numbers = Numbers::new(1);
+    // Replaces records all over the state by others, as the retention of a busy cluster does.
+    for round in 0..RECORDS / 5 {
+        let mut changes = Vec::new();
+        for run in (round..RECORDS).step_by(RECORDS as usize / 5) {
+            changes.extend(puts(run..run + 1, RECORD_BYTES, &mut numbers));
+        }
+        rig.apply(changes);
+        rig.mark();
+        while rig.keeper.step().unwrap() != KeeperStep::Idle {
+            assert!(!rig.store.space().unwrap().empty, "round {round}");
+        }
+        assert!(!rig.store.space().unwrap().low, "round {round}");
+    }
+    assert!(rig.manifest().layers[0].mark > base + 100, "new bases");
+    assert_eq!(all(&rig.store.view()).len(), RECORDS as usize);
+    rig.assert_digest("");
+}
+
+#[test]
+fn a_merge_of_format_4_needs_room_for_a_file_of_each_layer_and_one_more() {
+    let mut rig = grown();
+    rig.disk.set_capacity(10 * DISK_BYTES);
+    let every_third = (0..RECORDS)
+        .step_by(3)
+        .flat_map(|run| deletions(run..run + 1));
+    rig.commit_unsettled(every_third.collect());
+    let manifest = rig.manifest();
+    let layers = manifest.layers.iter();
+    let largest = layers.map(|layer| layer.files.iter().map(|file| file.entry.len).max());
+    let largest: Vec<u64> = largest.flatten().collect();
+    let room = largest.iter().sum::<u64>() + largest.iter().max().unwrap();
+    let (before, mut most) = (rig.disk_bytes(), 0);
+    while rig.keeper.step().unwrap() != KeeperStep::Idle {
+        most = most.max(rig.disk_bytes());
+    }
+    assert_eq!(rig.manifest().layers.len(), 1, "all layers were merged");
+    assert!(room < before / 4, "{room} of {before} bytes");
+    assert!(most <= before + room, "{most} bytes after {before}");
 }
 
 #[test]
@@ -69,8 +136,9 @@ fn a_merge_that_runs_out_of_room_gives_up_and_is_repeated_later() {
         let disk = rig.disk.crash(CrashLoss::Nothing);
         let mut rig = rig.reopen(disk);
         rig.disk.set_capacity(3 * DISK_BYTES);
-        rig.keeper.step().unwrap();
-        assert!(merges_now(&rig));
+        while !merges_now(&rig) {
+            assert_ne!(rig.keeper.step().unwrap(), KeeperStep::Idle);
+        }
         rig.disk.leave_free(2_000_000);
         while merges_now(&rig) {
             rig.keeper.step().unwrap();
@@ -87,13 +155,14 @@ fn a_merge_that_runs_out_of_room_gives_up_and_is_repeated_later() {
 
 #[test]
 fn a_deletion_frees_a_disk_that_is_too_full_for_new_work() {
-    let mut rig = filled();
-    rig.keeper.settle().unwrap();
-    rig.disk.leave_free(450_000);
-    assert!(rig.store.space().unwrap().low);
-    mark(&rig, 10..RECORDS, None);
-    rig.keeper.settle().unwrap();
-    assert!(rig.store.space().unwrap().space.free > DISK_BYTES / 2);
+    for mut rig in [filled(), grown()] {
+        rig.keeper.settle().unwrap();
+        rig.disk.leave_free(450_000);
+        assert!(rig.store.space().unwrap().low);
+        mark(&rig, 10..RECORDS, None);
+        rig.keeper.settle().unwrap();
+        assert!(rig.store.space().unwrap().space.free > DISK_BYTES / 2);
+    }
 }
 
 #[test]

@@ -4,10 +4,11 @@ use super::fixture::{Model, Numbers, Rig, assert_same, change_model, position, s
 use bytes::Bytes;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
-use steadfast_storage::state::{StateFault, StateOptions};
+use steadfast_storage::disk::Disk;
+use steadfast_storage::state::StateOptions;
 
 #[test]
-fn views_on_other_threads_stay_consistent_while_the_keeper_feeds() {
+fn views_on_other_threads_stay_consistent_while_the_keeper_writes_and_merges() {
     let mut rig = Rig::new(small_options());
     let mut numbers = Numbers::new(3);
     let done = AtomicBool::new(false);
@@ -33,11 +34,8 @@ fn views_on_other_threads_stay_consistent_while_the_keeper_feeds() {
 }
 
 #[test]
-fn a_view_held_too_long_expires_instead_of_lying() {
-    let mut rig = Rig::new(StateOptions {
-        undo_bytes: 10_000,
-        ..small_options()
-    });
+fn a_view_keeps_its_files_over_merges_and_frees_them_when_it_is_dropped() {
+    let mut rig = Rig::new(small_options());
     let mut numbers = Numbers::new(11);
     let mut model = Model::new();
     for _ in 0..20 {
@@ -49,19 +47,16 @@ fn a_view_held_too_long_expires_instead_of_lying() {
     rig.keeper.settle().unwrap();
     let view = rig.store.view();
     assert_same(&view, &model, "at first");
-    for _ in 0..60 {
-        rig.apply(numbers.changes());
+    let first = rig.manifest().files().next().unwrap().clone();
+    while rig.manifest().files().any(|file| *file == first) {
+        rig.commit(numbers.changes());
     }
-    rig.mark();
+    assert_same(&view, &model, "after merges");
+    let path = rig.dir.join(&first.name);
+    assert!(rig.disk.exists(&path).unwrap());
+    drop(view);
     rig.keeper.settle().unwrap();
-    let scan = view.scan(
-        std::ops::Bound::Unbounded,
-        std::ops::Bound::Unbounded,
-        10_000,
-        false,
-    );
-    assert_eq!(scan.unwrap_err(), StateFault::ViewExpired);
-    assert!(rig.store.view().get(b"absent").unwrap().is_none());
+    assert!(!rig.disk.exists(&path).unwrap());
 }
 
 #[test]

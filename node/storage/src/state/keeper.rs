@@ -260,7 +260,7 @@ impl<R: Record> Keeper<R> {
         }
         let shared = &self.shared;
         self.check.release_replaced(stored);
-        self.files_are_pinned = shared.files().sweep()? > stored.manifest.files().count();
+        self.files_are_pinned = shared.files().sweep()? > stored.tables().count();
         let situation = Situation {
             busy_layers,
             room: Room::measure(shared),

@@ -12,6 +12,8 @@ use std::ops::Range;
 /// A small merge rewrites at most this share of the state, so that backups and peers can keep most
 /// of their files between two new bases.
 const SMALL_MERGE_DIVISOR: u64 = 12;
+/// On a nearly full disk, a new base is due for this share of dead bytes. Less is not worth the work.
+const TIGHT_DEAD_DIVISOR: u64 = 32;
 /// A merge writes about this many files for the whole state, as far as their size allows.
 const FILES_OF_STATE: u64 = 256;
 /// Files have at most this many times [`StateOptions::file_bytes`].
@@ -69,7 +71,7 @@ impl MergePlanner {
     ) -> Option<MergePlan> {
         let lacked = std::mem::take(&mut self.lacking_bytes) > 0;
         let mut chosen = None;
-        for (mut plan, bytes, pause) in self.candidates(manifest, options, situation.busy_layers) {
+        for (mut plan, bytes, pause) in self.candidates(manifest, options, situation) {
             let continues = !manifest.layers[plan.inputs.start].floor.is_empty();
             if continues && situation.files_are_pinned {
                 plan.reserve = Reserve::ToServe;
@@ -97,8 +99,9 @@ impl MergePlanner {
         &self,
         manifest: &Manifest,
         options: &StateOptions,
-        busy: usize,
+        situation: Situation,
     ) -> Vec<Candidate> {
+        let busy = situation.busy_layers;
         let layers = &manifest.layers;
         let unfinished = manifest.unfinished_merge();
         let unfinished = unfinished.filter(|inputs| inputs.start >= busy);
@@ -108,7 +111,8 @@ impl MergePlanner {
             let bytes = bytes.min(bytes_in_pieces(manifest, &layers[inputs.clone()], options));
             due.push((MergePlan { inputs, reserve }, bytes.max(1), pause));
         };
-        if let Some((bytes, reserve)) = due_base(manifest, options).filter(|_| first_free == 0) {
+        let base = due_base(manifest, options, situation.room);
+        if let Some((bytes, reserve)) = base.filter(|_| first_free == 0) {
             add(0..layers.len(), reserve, bytes, self.pause_marks);
         }
         let reserve = match is_crowded(manifest, options) {
@@ -130,7 +134,10 @@ impl MergePlanner {
 
 /// Returns whether reads must ask too many layers.
 pub(crate) fn is_crowded(manifest: &Manifest, options: &StateOptions) -> bool {
-    manifest.layers.len() > options.merge_max_deltas.max(4)
+    let (layers, most) = (manifest.layers.len(), options.merge_max_deltas.max(4));
+    // A new base of a large state takes hours, and the usual layers grow beside it meanwhile.
+    let merging = manifest.unfinished_merge().map_or(0, |inputs| inputs.len());
+    layers - merging.min(most) > most
 }
 
 /// Returns the size at which a merge ends a file.
@@ -152,7 +159,7 @@ fn bytes_in_pieces(manifest: &Manifest, inputs: &[Layer], options: &StateOptions
 }
 
 /// Returns the expected bytes of a new base and the space that it must leave, if one is due.
-fn due_base(manifest: &Manifest, options: &StateOptions) -> Option<(u64, Reserve)> {
+fn due_base(manifest: &Manifest, options: &StateOptions, room: Room) -> Option<(u64, Reserve)> {
     let [base, _, ..] = &manifest.layers[..] else {
         return None;
     };
@@ -163,18 +170,24 @@ fn due_base(manifest: &Manifest, options: &StateOptions) -> Option<(u64, Reserve
     );
     let records: u64 = manifest.layers.iter().map(Layer::record_bytes).sum();
     let has_grown = all - base > (base / 2).max(options.merge_min_bytes);
-    let has_died = records.saturating_sub(live) > live / 4 + options.merge_min_bytes;
+    let dead = records.saturating_sub(live);
+    let has_died = dead > live / 4 + options.merge_min_bytes;
     let has_old_files = manifest
         .layer_files()
         .any(|file| file.format < manifest.format);
     let kept = u128::from(all) * u128::from(live + live / 16) / u128::from(records.max(1));
     let expected = u64::try_from(kept).map_or(all, |kept| kept.min(all));
+    // A nearly full disk would refuse work long before a fifth of the records is dead.
+    let freed = u128::from(all) * u128::from(dead) / u128::from(records.max(1));
+    let is_tight = manifest.format == Format::Four
+        && dead > live / TIGHT_DEAD_DIVISOR + options.merge_min_bytes
+        && freed > room.beyond(Reserve::ToServe).into();
     // Only a new base frees the space of deleted records, so a full disk must not prevent it.
-    let reserve = match expected <= all / 4 * 3 {
+    let reserve = match is_tight || expected <= all / 4 * 3 {
         true => Reserve::ToRun,
         false => Reserve::ToServe,
     };
-    (has_grown || has_died || has_old_files).then_some((expected, reserve))
+    (has_grown || has_died || is_tight || has_old_files).then_some((expected, reserve))
 }
 
 /// Returns the places from which the newest layers should be merged, the oldest first, each with the

@@ -4,6 +4,7 @@ use super::status::{convert_fault, convert_refusal};
 use super::{Api, quarantine, validate};
 use crate::shard::Class;
 use bytes::{Bytes, BytesMut};
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use steadfast_engine::Mutation;
 use steadfast_engine::read::history::{self, PAGE_BATCHES_MAX};
@@ -64,8 +65,9 @@ pub trait Admin: std::fmt::Debug + Send + Sync + 'static {
     fn digests(&self) -> Vec<wire::MarkDigest>;
 }
 
-/// The parts of a backup.
-pub type BackupStream = BoxStream<wire::BackupPart>;
+/// Starts the stream of a prepared backup. It leaves out the first bytes of the named files.
+pub type BackupStream =
+    Box<dyn FnOnce(BTreeMap<String, u64>) -> BoxStream<wire::BackupPart> + Send>;
 
 /// Why an operator's request failed.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
@@ -185,10 +187,16 @@ impl AdminService for AdminApi {
     async fn backup(
         &self,
         request: Request<wire::BackupRequest>,
-    ) -> Result<Response<BackupStream>, Status> {
+    ) -> Result<Response<BoxStream<wire::BackupPart>>, Status> {
         let request = request.into_inner();
-        let backed_up = self.admin.back_up(request.index, request.bytes_per_second);
-        Ok(Response::new(backed_up.await.map_err(convert_error)?))
+        let limit = steadfast_storage::state::BackupWriter::MAX_HELD_FILES;
+        if request.held.len() > limit {
+            let text = format!("a backup request names at most {limit} files");
+            return Err(Status::invalid_argument(text));
+        }
+        let prepared = self.admin.back_up(request.index, request.bytes_per_second);
+        let start = prepared.await.map_err(convert_error)?;
+        Ok(Response::new(start(request.held)))
     }
 
     async fn digest(

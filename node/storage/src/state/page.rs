@@ -6,13 +6,19 @@ use super::fault::StateError;
 use super::record::{MAX_KEY_BYTES, MAX_VALUE_BYTES};
 use crate::disk::DiskFile;
 use bytes::{Buf, BufMut, Bytes};
+use std::cell::RefCell;
 use std::path::Path;
-use zstd::bulk::Compressor;
+use zstd::bulk::{Compressor, Decompressor};
 
 /// A page ends with the record that fills it, so this is its greatest length.
 pub(crate) const MAX_PAGE_BYTES: usize = (64 << 10) + MAX_KEY_BYTES + MAX_VALUE_BYTES + 16;
 /// Higher levels take much more time, and save only 2 % of workflows' records.
 const ZSTD_LEVEL: i32 = 1;
+
+thread_local! {
+    /// A new one asks the processor for its features, which is slow in a virtual machine.
+    static DECOMPRESSOR: RefCell<Decompressor<'static>> = RefCell::default();
+}
 
 /// The place of a page. The page is compressed if its two lengths differ.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -62,7 +68,9 @@ impl Handle {
         if self.len == self.plain_len {
             return Some(stored.into());
         }
-        let plain = zstd::bulk::decompress(&stored, self.plain_len as usize).ok()?;
+        let plain = DECOMPRESSOR
+            .with_borrow_mut(|zstd| zstd.decompress(&stored, self.plain_len as usize))
+            .ok()?;
         (plain.len() == self.plain_len as usize).then(|| plain.into())
     }
 }

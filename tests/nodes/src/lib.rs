@@ -2,12 +2,12 @@
 //! of the server, so that `cargo xtask` stays quick to build.
 
 mod options;
+mod ports;
 mod process;
 mod usage;
 
-pub use options::{
-    Addresses, dev, free_ports, members, proxy, restore, restore_from_data_dir, server,
-};
+pub use options::{Addresses, dev, members, proxy, restore, restore_from_data_dir, server};
+pub use ports::free_ports;
 pub use process::{Process, write_into};
 pub use rustix::process::Signal;
 pub use usage::{bytes_in, cpu_ms, metric, rss_kib};

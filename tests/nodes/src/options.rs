@@ -1,7 +1,7 @@
 //! The options with which tests start `steadfast`.
 
+use crate::free_ports;
 use std::io;
-use std::net::TcpListener;
 use std::path::Path;
 use std::process::Command;
 
@@ -26,14 +26,6 @@ impl Addresses {
         });
         Ok(addresses.collect())
     }
-}
-
-/// Returns ports that were free a moment ago. All of them differ.
-pub fn free_ports(count: usize) -> io::Result<Vec<u16>> {
-    let bind = |_| TcpListener::bind("127.0.0.1:0");
-    let sockets: Vec<TcpListener> = (0..count).map(bind).collect::<Result<_, _>>()?;
-    let port = |socket: &TcpListener| Ok(socket.local_addr()?.port());
-    sockets.iter().map(port).collect()
 }
 
 /// Lists nodes as `ID=ADDRESS,ID=ADDRESS`.

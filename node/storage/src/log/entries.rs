@@ -217,7 +217,8 @@ impl Entries {
         let whole = self
             .slots
             .partition_point(|slot| slot.segment().is_some() && slot.segment() <= segment);
-        let purged = if (excess..=count).contains(&whole) {
+        // The newest segment stays on disk, so its other entries may stay, too.
+        let purged = if (excess..=count).contains(&whole) && whole < self.slots.len() {
             whole
         } else {
             excess

@@ -11,6 +11,9 @@ use steadfast_planted::{Bug, planted};
 
 /// The first bytes of every segment file.
 pub(super) const MAGIC: &[u8; 8] = b"SFLOG\0\0\x01";
+/// One write of zeros. Linux caches a write as one piece, and each later append to that piece makes
+/// all of it dirty again.
+static ZEROS: [u8; 32 << 10] = [0; 32 << 10];
 
 /// Returns the path of a segment.
 pub(super) fn path(dir: &Path, number: u32) -> PathBuf {
@@ -104,12 +107,15 @@ impl Head {
         if length <= self.allocated {
             return Ok(());
         }
-        let step = vec![0; usize::try_from(self.extend_bytes).expect("a step is at most 64 MiB")];
-        while self.allocated < length {
+        let steps = (length - self.allocated).div_ceil(self.extend_bytes);
+        let end = self.allocated + steps * self.extend_bytes;
+        while self.allocated < end {
+            let rest = usize::try_from(end - self.allocated).unwrap_or(usize::MAX);
+            let zeros = &ZEROS[..rest.min(ZEROS.len())];
             self.file
-                .write_at(self.allocated, &step)
+                .write_at(self.allocated, zeros)
                 .map_err(LogFault::io("write", &self.path))?;
-            self.allocated += self.extend_bytes;
+            self.allocated += zeros.len() as u64;
         }
         self.sync()
     }

@@ -58,7 +58,7 @@ impl DeadRanges {
             if start < end {
                 let part = DeadRange {
                     end,
-                    records: range.records,
+                    records: range.records / 2,
                     is_doubtful: true,
                 };
                 self.0.insert(start, part);
@@ -79,7 +79,8 @@ impl DeadRanges {
             && other.end >= start
         {
             let other_start = other_start.clone();
-            (end, records) = (end.max(other.end.clone()), records + other.records);
+            end = end.max(other.end.clone());
+            records = records.saturating_add(other.records);
             self.0.remove(&other_start);
             start = start.min(other_start);
         }
@@ -146,7 +147,7 @@ fn recount(stored: &Stored, start: &Key, range: &DeadRange) -> Result<u64, State
         }
         records.advance()?;
     }
-    Ok(range.records)
+    Ok(range.records.max(RECOUNT_RECORDS_MAX))
 }
 
 /// What a search has found in one direction.
@@ -175,6 +176,19 @@ fn search(stored: &Stored, scan: Scan) -> Result<(Option<Key>, Row), StateError>
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_range_that_is_split_and_joined_again_and_again_keeps_its_count() {
+        let mut ranges = DeadRanges::default();
+        ranges.add("a".into(), "z".into(), 4_096);
+        for _ in 0..100 {
+            ranges.put(&"m".into());
+            ranges.add("m".into(), "m\0".into(), 0);
+        }
+        assert_eq!(ranges.0[&b"a"[..]].records, 4_096);
+        ranges.add("b".into(), "c".into(), u64::MAX);
+        assert_eq!(ranges.0[&b"a"[..]].records, u64::MAX);
+    }
 
     #[test]
     fn one_range_too_many_drops_the_smallest() {

@@ -79,6 +79,8 @@ async fn a_node_whose_disk_is_85_percent_full_serves_and_restarts_while_a_merge_
     environment.sizes.segment_bytes = 64 << 10;
     environment.sizes.merge_min_bytes = 1 << 40;
     let mut node = leader(&environment).await;
+    // A small base, so that a new one will be due.
+    node.shard().take_mark().await.unwrap();
     for number in 0..50 {
         start_workflow(&node, number, 100_000).await;
     }

@@ -106,6 +106,8 @@ async fn a_leader_without_followers_shows_it_in_metrics_log_status_and_health() 
     cluster
         .wait_for_log(leader, "has lost the majority")
         .await?;
+    let list = steadfast(&command(&cluster, leader, &["quarantine", "list"])).await?;
+    assert!(list.err.contains("majority"), "{list:?}");
 
     cluster.restart(first)?;
     cluster

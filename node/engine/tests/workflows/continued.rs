@@ -256,7 +256,7 @@ fn a_task_with_9001_timers_fails_and_names_the_limit() {
 }
 
 #[test]
-fn a_run_with_large_heartbeats_has_a_small_description_and_is_deleted_in_slices() {
+fn a_run_with_large_heartbeats_has_a_small_description_and_is_deleted_without_reading_them() {
     let mut world = World::without_checks();
     world.start();
     world.decide("q", (0..70).map(activity).collect());
@@ -282,8 +282,8 @@ fn a_run_with_large_heartbeats_has_a_small_description_and_is_deleted_in_slices(
         );
     }
     let deleted = world.call(Mutation::DeleteWorkflowExecution(target("main")));
-    assert_eq!(deleted, Ok(Reply::Deleting { more: true }));
-    world.pass(0);
+    // Reading them would spend the budget, and leave records for a later slice.
+    assert_eq!(deleted, Ok(Reply::Deleting { more: false }));
     let prefix = steadfast_engine::tables::run_prefix(&run.run);
     assert!(!world.memory.0.keys().any(|key| key.starts_with(&prefix)));
 }

@@ -136,7 +136,8 @@ impl MergePlanner {
 pub(crate) fn is_crowded(manifest: &Manifest, options: &StateOptions) -> bool {
     let (layers, most) = (manifest.layers.len(), options.merge_max_deltas.max(4));
     // A new base of a large state takes hours, and the usual layers grow beside it meanwhile.
-    let merging = manifest.unfinished_merge().map_or(0, |inputs| inputs.len());
+    let is_input = |layer: &&Layer| !layer.floor.is_empty();
+    let merging = manifest.layers.iter().filter(is_input).count();
     layers - merging.min(most) > most
 }
 

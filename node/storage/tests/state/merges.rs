@@ -77,7 +77,9 @@ fn small_layers_are_merged_while_a_new_base_is_written() {
                 rig = rig.restart();
             }
             assert_same(&rig.store.view(), &model, &format!("round {round}"));
-            assert!(layers.len() < 16, "{} layers", layers.len());
+            // The inputs of unfinished merges count only beyond the limit.
+            let most = 3 * rig.options.merge_max_deltas;
+            assert!(layers.len() <= most, "{} layers", layers.len());
         }
         assert!(beside > 0, "two merges were unfinished at once");
         rig.keeper.settle().unwrap();

@@ -11,7 +11,7 @@ use super::file_check::{CHECK_STEP_BYTES, SlowCheck};
 use super::files::PinnedManifest;
 use super::fronts::FrontWriter;
 use super::merge::{FileMerge, found_no_room, temporary_path};
-use super::merge_plan::{MergePlanner, Situation, is_crowded};
+use super::merge_plan::{MergePlanner, Situation, is_behind};
 use super::record::Record;
 use super::room::Room;
 use super::shared::Shared;
@@ -26,8 +26,8 @@ use std::time::Duration;
 const MERGE_STEP_BYTES: u64 = 256 * 1024;
 /// While overlays wait, one step of this many goes to the merges.
 const MERGE_STEP_INTERVAL: u64 = 4;
-/// With too many layers, only one step of this many goes to the overlays. So the writer slows down.
-const CROWDED_STEP_INTERVAL: u64 = 16;
+/// While merges are behind, only one step of this many goes to the overlays. So the writer slows down.
+const BEHIND_STEP_INTERVAL: u64 = 16;
 /// Limits the merges that have begun a file. A merge of newer layers interrupts the one before.
 const MERGES_MAX: usize = 3;
 /// The check of all files reads at this share of a merge's rate.
@@ -178,9 +178,10 @@ impl<R: Record> Keeper<R> {
             )?));
         }
         self.steps += 1;
-        let is_crowded = is_crowded(&stored.manifest, &self.shared.options);
-        let is_merge_turn = match is_crowded {
-            true => !self.steps.is_multiple_of(CROWDED_STEP_INTERVAL),
+        let oldest = self.merges.first().map(|merge| &merge.plan);
+        let is_behind = is_behind(&stored.manifest, &self.shared.options, oldest);
+        let is_merge_turn = match is_behind {
+            true => !self.steps.is_multiple_of(BEHIND_STEP_INTERVAL),
             false => self.steps.is_multiple_of(MERGE_STEP_INTERVAL),
         };
         if let Some(mut delta) = self.delta.take_if(|_| !is_merge_turn) {
@@ -198,7 +199,7 @@ impl<R: Record> Keeper<R> {
             Err(error) if found_no_room(&error) => self.give_up(&stored)?,
             step => step?,
         };
-        let hurries = self.delta.is_some() || is_crowded && step != KeeperStep::Idle;
+        let hurries = self.delta.is_some() || is_behind && step != KeeperStep::Idle;
         Ok(if hurries { KeeperStep::Worked } else { step })
     }
 

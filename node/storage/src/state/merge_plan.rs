@@ -14,6 +14,8 @@ use std::ops::Range;
 const SMALL_MERGE_DIVISOR: u64 = 12;
 /// On a nearly full disk, a new base is due for this share of dead bytes. Less is not worth the work.
 const TIGHT_DEAD_DIVISOR: u64 = 32;
+/// A new base is behind when the layers above it have grown to this share of the state.
+const BEHIND_DIVISOR: u64 = 8;
 /// A merge writes about this many files for the whole state, as far as their size allows.
 const FILES_OF_STATE: u64 = 256;
 /// Files have at most this many times [`StateOptions::file_bytes`].
@@ -132,8 +134,26 @@ impl MergePlanner {
     }
 }
 
+/// Returns whether merges must go before new deltas: there are too many layers, or they outgrow a
+/// new base that is being written. `oldest` is the oldest merge that is writing a file.
+pub(crate) fn is_behind(
+    manifest: &Manifest,
+    options: &StateOptions,
+    oldest: Option<&MergePlan>,
+) -> bool {
+    let layers = &manifest.layers;
+    let inputs = layers.iter().skip(1);
+    let in_base = match oldest.filter(|plan| plan.inputs.start == 0) {
+        Some(first_file) => first_file.inputs.end,
+        None => 1 + inputs.take_while(|layer| !layer.floor.is_empty()).count(),
+    };
+    let newer: u64 = layers.iter().skip(in_base).map(Layer::file_bytes).sum();
+    let most = (manifest.file_bytes() / BEHIND_DIVISOR).max(options.merge_min_bytes);
+    in_base > 1 && newer > most || is_crowded(manifest, options)
+}
+
 /// Returns whether reads must ask too many layers.
-pub(crate) fn is_crowded(manifest: &Manifest, options: &StateOptions) -> bool {
+fn is_crowded(manifest: &Manifest, options: &StateOptions) -> bool {
     let (layers, most) = (manifest.layers.len(), options.merge_max_deltas.max(4));
     // A new base of a large state takes hours, and the usual layers grow beside it meanwhile.
     let is_input = |layer: &&Layer| !layer.floor.is_empty();

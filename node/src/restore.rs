@@ -83,6 +83,12 @@ pub enum RestoreError {
     /// The backup has no state, because its cluster had not begun.
     #[error("the backup holds nothing")]
     Empty,
+    /// A file of the backup does not match its manifest.
+    #[error(
+        "the backup is damaged: {0}; use another backup, or repair it with `steadfast backup \
+         --update` while its cluster runs"
+    )]
+    Damaged(String),
     /// The backup or the new state cannot be used.
     #[error(transparent)]
     State(#[from] StateError),
@@ -285,7 +291,11 @@ impl State {
                 staging.fill(|name, offset| read_pinned(pinned, name, offset, progress))?;
             }
         }
-        self.store.install(staging.finish()?)?;
+        let staged = staging.finish().map_err(|error| match (error, files) {
+            (StateError::Staged(what), Files::Backup(_)) => RestoreError::Damaged(what),
+            (error, Files::Backup(_) | Files::Pinned(_)) => error.into(),
+        })?;
+        self.store.install(staged)?;
         Ok(self.keeper.settle()?)
     }
 

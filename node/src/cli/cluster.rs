@@ -424,7 +424,7 @@ async fn digest(status: &admin::StatusResponse, output: Output) -> Result<(), Fa
     for line in &silent {
         tracing::warn!("{line}");
     }
-    compare(&marks, members.count()).map_err(Failure::Failed)?;
+    compare(&marks, members.clone().count()).map_err(Failure::Failed)?;
     // Of the marks that most nodes have, this is the newest.
     let widest = marks.iter().max_by_key(|(_, digests)| digests.len());
     if let (Output::Text, Some((index, digests))) = (output, widest) {
@@ -432,6 +432,9 @@ async fn digest(status: &admin::StatusResponse, output: Output) -> Result<(), Fa
             1 => format!("the only node has a digest at entry {index}"),
             count => format!("{count} nodes hold the same state at entry {index}"),
         });
+        for member in members.filter(|member| !digests.contains_key(&member.id)) {
+            tracing::warn!("node {} has no digest at entry {index}", member.id);
+        }
     }
     Ok(())
 }

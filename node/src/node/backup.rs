@@ -142,6 +142,9 @@ async fn send_files(
         // The client discards a file that is too long.
         let here = held.get(&file.name).filter(|bytes| **bytes <= file.len);
         let mut offset = here.copied().unwrap_or(0);
+        if offset == file.len {
+            continue;
+        }
         while offset < file.len {
             let millis = sent.saturating_mul(1_000) / pace;
             sleep_until(begun + Duration::from_millis(millis)).await;
@@ -170,6 +173,14 @@ async fn send_files(
             }
             offset += length;
             sent += length;
+        }
+        // Only the client would notice damage otherwise, and each backup would fail again.
+        let from = pinned.clone();
+        match tokio::task::spawn_blocking(move || from.check_file(&file.name)).await {
+            Ok(Ok(())) => {}
+            Ok(Err(fault)) => return send_failure(&parts, fault.to_string()).await,
+            Err(error) if error.is_panic() => std::panic::resume_unwind(error.into_panic()),
+            Err(error) => return send_failure(&parts, error.to_string()).await,
         }
     }
     tracing::info!(bytes = sent, "a backup was sent");

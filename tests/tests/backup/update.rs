@@ -131,3 +131,22 @@ async fn a_backup_request_with_too_many_files_is_refused() -> Result<(), Error> 
     admin.backup(request(limit)).await?;
     Ok(())
 }
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_node_that_sends_a_damaged_file_stops_and_names_it() -> Result<(), Error> {
+    let mut cluster = Cluster::start(1).await?;
+    updated(&cluster, &[1], &cluster.folder().join("first")).await?;
+    for file in fs::read_dir(cluster.data_dir(1).join("state"))?.flatten() {
+        if file.file_name().to_string_lossy().starts_with("delta-") {
+            let mut bytes = fs::read(file.path())?;
+            bytes[0] ^= 1;
+            fs::write(file.path(), bytes)?;
+        }
+    }
+    let answer = update(&cluster, &[1], &cluster.folder().join("second")).await?;
+    assert_eq!(answer.code, Some(1), "{answer:?}");
+    let (code, output) = cluster.wait_for_end(1).await?;
+    assert_eq!(code, Some(1), "{output}");
+    assert!(output.contains("is damaged"), "{output}");
+    Ok(())
+}

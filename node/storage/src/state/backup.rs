@@ -384,7 +384,9 @@ impl Backup {
 }
 
 fn decode(bytes: &[u8]) -> Result<Manifest, String> {
-    let damaged = |why: &str| format!("its {MANIFEST_FILE} is damaged: {why}");
+    let damaged = |why: &str| {
+        format!("its {MANIFEST_FILE} is damaged, or of no backup: {why}; use another folder")
+    };
     let Some((header, manifest)) = bytes.split_first_chunk::<HEADER_BYTES>() else {
         return Err(damaged("it is too short"));
     };
@@ -395,7 +397,7 @@ fn decode(bytes: &[u8]) -> Result<Manifest, String> {
     let little_endian = format.iter().rev();
     let found = little_endian.fold(0, |number, byte| number << 8 | u32::from(*byte));
     let format = Format::of(found).ok_or_else(|| Format::refusal(found))?;
-    let manifest = Manifest::decode(manifest).map_err(|error| damaged(&error.to_string()))?;
+    let manifest = Manifest::decode_after::<()>(manifest).map_err(|why| damaged(&why))?;
     if manifest.format != format {
         return Err(damaged("its header names another format"));
     }

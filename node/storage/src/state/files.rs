@@ -1,7 +1,7 @@
 //! The files of the state on disk. A file is deleted only when no holder needs it.
 
 use super::cache::Cache;
-use super::fault::StateError;
+use super::fault::{StateError, StateFault};
 use super::file_check::{check_table, open_whole};
 use super::layer_cursor::OpenLayer;
 use super::manifest::{Layer, LayerFile, Manifest};
@@ -182,6 +182,17 @@ impl PinnedManifest {
     pub fn check(&self) -> Result<(), StateError> {
         let disk = &*self.0.cache.disk;
         self.0.tables().try_for_each(|file| check_table(disk, file))
+    }
+
+    /// Reads one file and compares it with the manifest. Damage also ends the keeper.
+    ///
+    /// # Errors
+    /// [`StateFault::Unreadable`] with the name of the file.
+    pub fn check_file(&self, name: &str) -> Result<(), StateFault> {
+        let cache = &self.0.cache;
+        let table = self.0.tables().find(|table| table.entry.name == name);
+        let checked = table.map_or(Ok(()), |table| check_table(&*cache.disk, table));
+        checked.map_err(|error| cache.report(error))
     }
 
     /// Returns up to [`MAX_READ_BYTES`] of a file from `offset` on. Returns fewer only at the end

@@ -94,7 +94,10 @@ impl Manifest {
         [&magic[..], &crc32fast::hash(&body).to_le_bytes(), &body].concat()
     }
 
-    fn decode_after<Prefix3: for<'a> Deserialize<'a>>(bytes: &[u8]) -> Result<Self, String> {
+    /// `Prefix3` stands in front of a manifest of format 3. The error says what is wrong.
+    pub(crate) fn decode_after<Prefix3: for<'a> Deserialize<'a>>(
+        bytes: &[u8],
+    ) -> Result<Self, String> {
         let short = || "it is too short".to_owned();
         let (magic, rest) = bytes.split_first_chunk::<8>().ok_or_else(short)?;
         let (crc, body) = rest.split_first_chunk::<4>().ok_or_else(short)?;

@@ -69,16 +69,16 @@ bugs! {
         "A delta lacks the last record of each piece that it is written in.";
     NewestFileSkippedAtStart "newest_file_skipped_at_start" "node/storage"
         "At a start, the newest state file counts as read although it was not.";
-    FilterLacksTombstones "filter_lacks_tombstones" "node/storage"
-        "The filter of a file lacks the keys that the file deletes, so older values come back.";
+    FilterLacksFirstKey "filter_lacks_first_key" "node/storage"
+        "A filter lacks the first key of its pages, so reads skip that record.";
     LastBlockNotIndexed "last_block_not_indexed" "node/storage"
         "A full index page lacks the last of its blocks.";
     TombstoneDroppedEarly "tombstone_dropped_early" "node/storage"
         "A merge drops tombstones although an older layer has their keys.";
     RecordLostBetweenFiles "record_lost_between_files" "node/storage"
         "A merge skips the record at which it begins its next file.";
-    PutInDeadRangeIgnored "put_in_dead_range_ignored" "node/storage"
-        "A range of deleted records stays dead although a record is put into it.";
+    DeadRangeTooLong "dead_range_too_long" "node/storage"
+        "A range of deleted records includes the live record after it.";
     VoteNotPersisted "vote_not_persisted" "node/raft"
         "Only the first vote is kept; later ones are forgotten at the next start.";
     ReadWithoutReadIndex "read_without_read_index" "node"

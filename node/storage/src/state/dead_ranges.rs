@@ -50,7 +50,6 @@ impl DeadRanges {
     /// Splits the range around a key that has a live record again.
     pub(crate) fn put(&mut self, key: &Key) {
         let start = self.around(key).map(|(start, _)| start.clone());
-        let start = start.filter(|_| !planted(Bug::PutInDeadRangeIgnored));
         let Some((start, range)) = start.and_then(|start| self.0.remove_entry(&start)) else {
             return;
         };
@@ -169,6 +168,9 @@ fn search(stored: &Stored, scan: Scan) -> Result<(Option<Key>, Row), StateError>
         row.passed += 1;
         row.met_range = stored.manifest.dead_ranges.around(key).is_some();
         records.advance()?;
+    }
+    if planted(Bug::DeadRangeTooLong) {
+        last = records.record().map(|(key, _)| Key::copy_from_slice(key));
     }
     Ok((last, row))
 }

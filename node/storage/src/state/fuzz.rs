@@ -40,7 +40,7 @@ pub fn samples() -> Vec<Vec<u8>> {
         (b"b", Value::Large { page, hash }),
     ] {
         block.push(key, value);
-        index.add_record(key, value);
+        index.add_record(key);
     }
     let page = sink.add(&block.bytes);
     index.add_block(&mut sink, b"a", page);

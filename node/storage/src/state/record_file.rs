@@ -120,7 +120,7 @@ pub(crate) fn build_index(
                 return Err(damaged("a record has an unknown tag"));
             }
             record_bytes += value.record_bytes(key);
-            index.add_record(key, value);
+            index.add_record(key);
         }
         index.add_block(&mut sink, block.key(0), handle);
     }

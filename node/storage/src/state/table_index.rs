@@ -86,10 +86,7 @@ impl IndexBuilder {
     }
 
     /// Notes a record of the next block.
-    pub(crate) fn add_record(&mut self, key: &[u8], value: Value<'_>) {
-        if planted(Bug::FilterLacksTombstones) && value == Value::Deleted {
-            return;
-        }
+    pub(crate) fn add_record(&mut self, key: &[u8]) {
         let hash = filter_hash(self.grouping, key);
         if self.hashes.last() != Some(&hash) {
             self.hashes.push(hash);
@@ -128,7 +125,8 @@ impl IndexBuilder {
         }
         let mut handles = vec![sink.add(&page.bytes)];
         if level == 0 {
-            handles.push(sink.add_plain(&Filter::encode(&self.hashes)));
+            let skipped = usize::from(planted(Bug::FilterLacksFirstKey));
+            handles.push(sink.add_plain(&Filter::encode(&self.hashes[skipped..])));
             self.hashes.clear();
         }
         self.push(level + 1, &page.first_key, &handles);

@@ -141,7 +141,7 @@ impl TableWriter {
         self.record_bytes += value.record_bytes(key);
         self.digest = self.digest.wrapping_add(value.hash(key));
         self.block.push(key, value);
-        self.index.add_record(key, value);
+        self.index.add_record(key);
         if self.block.bytes.len() >= self.options.page_bytes {
             self.end_block();
         }

@@ -1,8 +1,6 @@
 //! Tests how a cluster begins.
 
 use crate::cluster::{TestNode, addresses, eventually, leader, three};
-use crate::machine::Shared;
-use std::sync::Arc;
 use std::time::Duration;
 use steadfast_raft::{BootstrapError, Bootstrapped};
 use tokio::time::timeout;
@@ -57,7 +55,7 @@ async fn a_restarted_cluster_does_not_begin_again() {
 async fn a_node_that_has_just_become_a_member_survives_a_stranger_at_a_member_s_address() {
     let nodes = futures::future::join_all((1..=3).map(TestNode::new)).await;
     let members = addresses(&nodes);
-    let Ok([one, mut two, three]) = <[TestNode; 3]>::try_from(nodes) else {
+    let Ok([one, two, three]) = <[TestNode; 3]>::try_from(nodes) else {
         panic!("three nodes were started");
     };
     // Node 3 waits for the beginning, and then stays between two rounds of its loop.
@@ -69,8 +67,6 @@ async fn a_node_that_has_just_become_a_member_survives_a_stranger_at_a_member_s_
         (!three.node.is_pristine().await.unwrap()).then_some(())
     })
     .await;
-    let _lost = std::mem::replace(&mut two.dir, Arc::new(tempfile::tempdir().unwrap()));
-    (two.options.node_id, two.machine) = (4, Shared::default());
-    let _stranger = two.restart().await;
+    let _stranger = two.replace_by(4).await;
     assert_eq!(late.await, Ok(Bootstrapped::Joined));
 }

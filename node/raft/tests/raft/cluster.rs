@@ -109,11 +109,19 @@ impl TestNode {
             .await
             .unwrap()
             .unwrap();
-        let listener = eventually("the port is free", async || {
-            TcpListener::bind(&options.peer.raft_address).await.ok()
-        })
-        .await;
+        let listener = listen_again(&options).await;
         TestNode::start(options, dir, machine.reopened(), listener).await
+    }
+
+    /// Stops the node, and starts an empty one with another id at its address. Does not wait for the
+    /// old log, which stays open as long as a peer keeps its connection.
+    pub(crate) async fn replace_by(&self, id: NodeId) -> TestNode {
+        self.kill().await;
+        let mut options = self.options.clone();
+        options.node_id = id;
+        let listener = listen_again(&options).await;
+        let dir = Arc::new(tempfile::tempdir().unwrap());
+        TestNode::start(options, dir, Shared::default(), listener).await
     }
 
     pub(crate) fn values(&self) -> Vec<Bytes> {
@@ -182,6 +190,13 @@ pub(crate) async fn leader(nodes: &[TestNode]) -> usize {
         nodes
             .iter()
             .position(|node| node.node.leadership().borrow().ready)
+    })
+    .await
+}
+
+async fn listen_again(options: &RaftOptions) -> TcpListener {
+    eventually("the port is free", async || {
+        TcpListener::bind(&options.peer.raft_address).await.ok()
     })
     .await
 }

@@ -5,8 +5,10 @@
 //! earlier backup.
 
 use super::fault::StateError;
-use super::files::{MAX_READ_BYTES, check_file};
+use super::file_check::check_file;
+use super::files::MAX_READ_BYTES;
 use super::manifest::{FileEntry, MANIFEST_FILE, MAX_BYTES, Manifest};
+use super::manifest_file::replace;
 use super::page::read_exact;
 use super::staging::{STAGED_SUFFIX, Staging, staged_path};
 use crate::disk::{Disk, DiskLock};
@@ -269,24 +271,10 @@ fn finished(disk: &Arc<dyn Disk>, dir: &Path) -> Result<Option<Manifest>, StateE
     Ok(Some(Backup::open(disk.clone(), dir)?.manifest))
 }
 
-/// Replaces the manifest durably, after the names of its files.
 fn save(disk: &dyn Disk, dir: &Path, manifest: &Manifest) -> Result<(), StateError> {
-    let new = dir.join(MANIFEST_NEW);
-    let exists = disk.exists(&new);
-    if exists.map_err(StateError::io("look for", &new))? {
-        disk.remove(&new).map_err(StateError::io("remove", &new))?;
-    }
-    let file = disk.create(&new).map_err(StateError::io("create", &new))?;
-    let mut bytes = MAGIC.to_vec();
-    bytes.extend_from_slice(&manifest.format.number().to_le_bytes());
-    bytes.extend_from_slice(&manifest.encode());
-    file.write_at(0, &bytes)
-        .map_err(StateError::io("write", &new))?;
-    file.sync_data().map_err(StateError::io("fsync", &new))?;
-    disk.sync_dir(dir).map_err(StateError::io("fsync", dir))?;
-    disk.rename(&new, &dir.join(MANIFEST_FILE))
-        .map_err(StateError::io("rename", &new))?;
-    disk.sync_dir(dir).map_err(StateError::io("fsync", dir))
+    let format = manifest.format.number().to_le_bytes();
+    let bytes = [&MAGIC[..], &format, &manifest.encode()].concat();
+    replace(disk, dir, MANIFEST_NEW, &bytes)
 }
 
 /// A finished backup, opened for reading. Its directory is never changed.

@@ -20,8 +20,6 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use tokio::time::Instant;
 
-pub(crate) use super::file_check::check_file;
-
 /// Limits the bytes that a call of [`PinnedManifest::read_file`] returns.
 pub const MAX_READ_BYTES: usize = 4 * 1024 * 1024;
 

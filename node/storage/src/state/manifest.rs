@@ -199,3 +199,47 @@ pub(crate) fn is_data(name: &str) -> bool {
 fn lower_half(digest: u128) -> u64 {
     u64::try_from(digest & u128::from(u64::MAX)).unwrap_or_default()
 }
+
+#[cfg(test)]
+impl Manifest {
+    /// Returns a manifest with a layer of this many bytes for each mark.
+    pub(crate) fn of_marks(marks: u64, len: u64) -> Self {
+        let mut manifest = Self {
+            format: Format::Four,
+            ..Self::default()
+        };
+        for mark in 1..=marks {
+            let (name, checksum) = (format!("delta-{mark}"), 0);
+            let file = LayerFile {
+                entry: FileEntry {
+                    name,
+                    len,
+                    checksum,
+                    mark,
+                },
+                format: Format::Four,
+                start: Key::new(),
+                record_bytes: len,
+                digest: 0,
+            };
+            manifest.push_mark(Layer::of_file(file, mark.into()));
+        }
+        manifest
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_peer_that_is_one_mark_too_far_behind_gets_all_files() {
+        let behind = Manifest::of_marks(1, 7);
+        let most = EARLIER_DIGESTS_MAX as u64;
+        let first_file = |marks| {
+            let installed = Manifest::of_marks(1 + marks, 9).on_top_of(&behind);
+            installed.layers[0].file_bytes()
+        };
+        assert_eq!([first_file(most), first_file(most + 1)], [7, 9]);
+    }
+}

@@ -151,15 +151,26 @@ pub(crate) fn load(disk: &dyn Disk, dir: &Path) -> Result<Option<Manifest>, Stat
     ))
 }
 
-/// Replaces the manifest file. When this returns, the manifest and all earlier renames in the
-/// directory are durable.
+/// Replaces the manifest of a state.
 pub(crate) fn save(disk: &dyn Disk, dir: &Path, manifest: &Manifest) -> Result<(), StateError> {
-    let temporary = dir.join(MANIFEST_TEMPORARY);
+    let bytes = manifest.encode_after(OLD_INDEX_NUMBER);
+    replace(disk, dir, MANIFEST_TEMPORARY, &bytes)
+}
+
+/// Replaces the manifest file by way of a temporary file. When this returns, the manifest and all
+/// earlier renames in the directory are durable.
+pub(crate) fn replace(
+    disk: &dyn Disk,
+    dir: &Path,
+    temporary: &str,
+    bytes: &[u8],
+) -> Result<(), StateError> {
+    let temporary = dir.join(temporary);
     remove_file(disk, &temporary)?;
     let file = disk
         .create(&temporary)
         .map_err(StateError::io("create", &temporary))?;
-    file.write_at(0, &manifest.encode_after(OLD_INDEX_NUMBER))
+    file.write_at(0, bytes)
         .map_err(StateError::io("write", &temporary))?;
     file.sync_data()
         .map_err(StateError::io("fsync", &temporary))?;

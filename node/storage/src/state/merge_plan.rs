@@ -234,3 +234,17 @@ fn due_small(manifest: &Manifest, options: &StateOptions, first_free: usize) -> 
     due.reverse();
     due
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn files_grow_beyond_their_usual_limit_before_there_are_too_many() {
+        let options = StateOptions::new(|_| None);
+        let largest = options.file_bytes * FILE_GROWTH_MAX;
+        let size = |files| file_bytes(&Manifest::of_marks(1, files * largest), &options);
+        assert_eq!(size(FILES_MAX), largest);
+        assert!(size(FILES_MAX + 1) > largest);
+    }
+}

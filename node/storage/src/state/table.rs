@@ -210,8 +210,11 @@ impl Table {
 }
 
 impl Drop for Table {
-    /// A removed file keeps its space while it is open.
+    /// A removed file keeps its space while it is open, and its pages would fill the cache.
     fn drop(&mut self) {
         self.cache.open_files.remove(&self.number);
+        if self.root.get().is_some() {
+            self.cache.pages.retain(|(file, _), _| *file != self.number);
+        }
     }
 }

@@ -147,3 +147,15 @@ impl IndexBuilder {
         }
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_footer_with_an_index_that_is_one_level_too_deep_is_refused() {
+        let page = Handle::take(&mut &[0; FOOTER_BYTES][..]).unwrap();
+        let read = |depth| Root::of_footer(&Root { page, depth }.footer()).is_some();
+        assert!(read(DEPTH_MAX) && !read(DEPTH_MAX + 1));
+    }
+}

@@ -124,3 +124,34 @@ fn the_cache_stays_within_its_limit_and_saves_reads() {
     );
     assert!(counters.pages_read < 1_000, "{counters:?}");
 }
+
+/// Otherwise a small state would fill the cache over time.
+#[test]
+fn the_pages_of_replaced_files_leave_the_cache() {
+    let mut rig = Rig::new(options());
+    let mut cached = Vec::new();
+    for round in 0..20 {
+        rig.commit(puts(0..500, 200, &mut Numbers::new(round + 1)));
+        let view = rig.store.view();
+        assert!((0..500).all(|run| view.get(&run_key(run, 0)).unwrap().is_some()));
+        cached.push(rig.store.counters().cache_bytes);
+    }
+    assert!(cached[19] <= 3 * cached[0], "{cached:?}");
+}
+
+#[test]
+fn reads_reach_more_files_than_stay_open() {
+    let mut rig = Rig::new(StateOptions {
+        file_bytes: 2_000,
+        cache_bytes: 10_000,
+        ..options()
+    });
+    let mut numbers = Numbers::new(1);
+    rig.commit(puts(0..1_000, 200, &mut numbers));
+    rig.commit(puts(1_000..2_000, 200, &mut numbers));
+    assert!(rig.store.counters().files > 64);
+    let view = rig.store.view();
+    for _ in 0..2 {
+        assert!((0..2_000).all(|run| view.get(&run_key(run, 0)).unwrap().is_some()));
+    }
+}

@@ -4,7 +4,6 @@ use super::status::{convert_fault, convert_refusal};
 use super::{Api, quarantine, validate};
 use crate::shard::Class;
 use bytes::{Bytes, BytesMut};
-use std::collections::BTreeMap;
 use std::sync::Arc;
 use steadfast_engine::Mutation;
 use steadfast_engine::read::history::{self, PAGE_BATCHES_MAX};
@@ -61,13 +60,22 @@ pub trait Admin: std::fmt::Debug + Send + Sync + 'static {
     /// # Errors
     /// [`AdminError`], whose text is one line for the operator.
     async fn back_up(&self, index: u64, bytes_per_second: u64) -> Result<BackupStream, AdminError>;
+    /// As [`Admin::back_up`], but may leave out the first bytes of the files that the client holds.
+    ///
+    /// # Errors
+    /// [`AdminError`], whose text is one line for the operator.
+    async fn update_backup(
+        &self,
+        request: wire::BackupRequest,
+    ) -> Result<BackupStream, AdminError> {
+        self.back_up(request.index, request.bytes_per_second).await
+    }
     /// Returns the digests of this node's newest complete marks.
     fn digests(&self) -> Vec<wire::MarkDigest>;
 }
 
-/// Starts the stream of a prepared backup. It leaves out the first bytes of the named files.
-pub type BackupStream =
-    Box<dyn FnOnce(BTreeMap<String, u64>) -> BoxStream<wire::BackupPart> + Send>;
+/// The parts of a backup.
+pub type BackupStream = BoxStream<wire::BackupPart>;
 
 /// Why an operator's request failed.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
@@ -187,16 +195,15 @@ impl AdminService for AdminApi {
     async fn backup(
         &self,
         request: Request<wire::BackupRequest>,
-    ) -> Result<Response<BoxStream<wire::BackupPart>>, Status> {
+    ) -> Result<Response<BackupStream>, Status> {
         let request = request.into_inner();
         let limit = steadfast_storage::state::BackupWriter::MAX_HELD_FILES;
         if request.held.len() > limit {
             let text = format!("a backup request names at most {limit} files");
             return Err(Status::invalid_argument(text));
         }
-        let prepared = self.admin.back_up(request.index, request.bytes_per_second);
-        let start = prepared.await.map_err(convert_error)?;
-        Ok(Response::new(start(request.held)))
+        let parts = self.admin.update_backup(request).await;
+        parts.map(Response::new).map_err(convert_error)
     }
 
     async fn digest(

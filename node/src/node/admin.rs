@@ -255,7 +255,19 @@ impl Admin for NodeAdmin {
     }
 
     async fn back_up(&self, index: u64, bytes_per_second: u64) -> Result<BackupStream, AdminError> {
-        self.backups.begin(index, bytes_per_second).await
+        let request = wire::BackupRequest {
+            index,
+            bytes_per_second,
+            ..wire::BackupRequest::default()
+        };
+        self.update_backup(request).await
+    }
+
+    async fn update_backup(
+        &self,
+        request: wire::BackupRequest,
+    ) -> Result<BackupStream, AdminError> {
+        self.backups.begin(request).await
     }
 
     fn digests(&self) -> Vec<wire::MarkDigest> {

@@ -9,7 +9,7 @@ use steadfast_engine::read::namespace;
 use steadfast_proto::internal::admin::v1 as wire;
 use steadfast_proto::internal::admin::v1::backup_part::Part;
 use steadfast_storage::state::PinnedManifest;
-use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc};
+use tokio::sync::{Semaphore, mpsc};
 use tokio::time::{Instant, sleep_until, timeout};
 use tokio_stream::wrappers::ReceiverStream;
 use tonic::Status;
@@ -46,12 +46,12 @@ impl Backups {
         }
     }
 
-    /// Waits until a mark at `index` or later is durable here, and prepares the stream of its files.
+    /// Waits until the requested mark or a later one is durable here, and streams its files.
     pub(super) async fn begin(
         &self,
-        index: u64,
-        bytes_per_second: u64,
+        request: wire::BackupRequest,
     ) -> Result<BackupStream, AdminError> {
+        let index = request.index;
         let Ok(permit) = self.room.clone().try_acquire_owned() else {
             let text = "this node is making a backup already; ask another, or try again later";
             return Err(AdminError::Busy(text.to_owned()));
@@ -83,21 +83,22 @@ impl Backups {
         }
         let pinned = store.manifest();
         let head = self.head(&pinned)?;
-        let pace = match bytes_per_second {
+        let pace = match request.bytes_per_second {
             0 => DEFAULT_BYTES_PER_SECOND,
             given => given,
         };
         let watchdog = self.shard.watchdog().clone();
-        Ok(Box::new(move |held| {
-            let (parts, stream) = mpsc::channel(WAITING_PARTS_MAX);
-            watchdog.clone().task("backup", async move {
-                let sent = send_files(pinned, head, held, parts.clone(), pace, permit);
-                if watchdog.call(sent).await.is_none() {
-                    send_failure(&parts, "a bug, see the node's log".to_owned()).await;
-                }
-            });
-            Box::pin(ReceiverStream::new(stream))
-        }))
+        let (parts, stream) = mpsc::channel(WAITING_PARTS_MAX);
+        watchdog.clone().task("backup", async move {
+            let sent = send_files(pinned, head, request.held, &parts, pace);
+            match watchdog.call(sent).await {
+                Some(Ok(())) => {}
+                Some(Err(why)) => send_failure(&parts, why).await,
+                None => send_failure(&parts, "a bug, see the node's log".to_owned()).await,
+            }
+            drop(permit);
+        });
+        Ok(Box::pin(ReceiverStream::new(stream)))
     }
 
     fn head(&self, pinned: &PinnedManifest) -> Result<wire::BackupHead, AdminError> {
@@ -122,19 +123,18 @@ impl Backups {
 
 type Parts = mpsc::Sender<Result<wire::BackupPart, Status>>;
 
-/// Sends all bytes that the client does not hold. After an error the stream ends early, and the
-/// client does not finish its backup.
+/// Sends all bytes that the client does not hold, as long as it listens. The error says why a file
+/// cannot be read.
 async fn send_files(
     pinned: PinnedManifest,
     head: wire::BackupHead,
     held: BTreeMap<String, u64>,
-    parts: Parts,
+    parts: &Parts,
     pace: u64,
-    _permit: OwnedSemaphorePermit,
-) {
+) -> Result<(), String> {
     let begun = Instant::now();
-    if !send_part(&parts, Ok(Part::Head(head))).await {
-        return;
+    if !send_part(parts, Ok(Part::Head(head))).await {
+        return Ok(());
     }
     let mut sent: u64 = 0;
     let files: Vec<_> = pinned.manifest().files().cloned().collect();
@@ -149,41 +149,40 @@ async fn send_files(
             let millis = sent.saturating_mul(1_000) / pace;
             sleep_until(begun + Duration::from_millis(millis)).await;
             let (from, name) = (pinned.clone(), file.name.clone());
-            let read =
-                tokio::task::spawn_blocking(move || from.read_file(&name, offset, CHUNK_BYTES));
-            let bytes = match read.await {
-                Ok(Ok(bytes)) if !bytes.is_empty() => bytes,
-                Ok(Ok(_)) => {
-                    return send_failure(&parts, format!("{} ends at {offset}", file.name)).await;
-                }
-                Ok(Err(error)) => {
-                    return send_failure(&parts, format!("{}: {error}", file.name)).await;
-                }
-                Err(error) if error.is_panic() => std::panic::resume_unwind(error.into_panic()),
-                Err(error) => return send_failure(&parts, error.to_string()).await,
-            };
+            let bytes = blocking(move || from.read_file(&name, offset, CHUNK_BYTES)).await;
+            let bytes = bytes.map_err(|error| format!("{}: {error}", file.name))?;
+            if bytes.is_empty() {
+                return Err(format!("{} ends at {offset}", file.name));
+            }
             let length = bytes.len() as u64;
             let chunk = wire::BackupChunk {
                 name: file.name.clone(),
                 offset,
                 bytes,
             };
-            if !send_part(&parts, Ok(Part::Chunk(chunk))).await {
-                return;
+            if !send_part(parts, Ok(Part::Chunk(chunk))).await {
+                return Ok(());
             }
             offset += length;
             sent += length;
         }
         // Only the client would notice damage otherwise, and each backup would fail again.
         let from = pinned.clone();
-        match tokio::task::spawn_blocking(move || from.check_file(&file.name)).await {
-            Ok(Ok(())) => {}
-            Ok(Err(fault)) => return send_failure(&parts, fault.to_string()).await,
-            Err(error) if error.is_panic() => std::panic::resume_unwind(error.into_panic()),
-            Err(error) => return send_failure(&parts, error.to_string()).await,
-        }
+        blocking(move || from.check_file(&file.name)).await?;
     }
     tracing::info!(bytes = sent, "a backup was sent");
+    Ok(())
+}
+
+/// Runs work on the disk outside the runtime's threads, and passes its panic on.
+async fn blocking<T: Send + 'static, E: ToString>(
+    work: impl FnOnce() -> Result<T, E> + Send + 'static,
+) -> Result<T, String> {
+    match tokio::task::spawn_blocking(|| work().map_err(|error| error.to_string())).await {
+        Ok(result) => result,
+        Err(error) if error.is_panic() => std::panic::resume_unwind(error.into_panic()),
+        Err(error) => Err(error.to_string()),
+    }
 }
 
 async fn send_part(parts: &Parts, part: Result<Part, Status>) -> bool {

@@ -53,6 +53,8 @@ pub struct Reach {
     voter_sets: Vec<BTreeSet<NodeId>>,
     /// The initial member that begins the cluster.
     first_member: Option<NodeId>,
+    /// Whether this node receives a snapshot. A new node learns the members only from that.
+    copies_state: bool,
     /// Describes the addresses of this node that differ from those in the membership.
     pub(crate) moved: Option<String>,
     pub unreachable: BTreeMap<NodeId, Unreachable>,
@@ -67,6 +69,7 @@ impl Reach {
             node,
             voter_sets: membership::voter_sets(exchanger.raft()),
             first_member: exchanger.first_member(),
+            copies_state: false,
             moved: known.and_then(|known| describe_move(node, known, own)),
             unreachable: unreachable
                 .into_iter()
@@ -136,6 +139,10 @@ impl Reach {
             format!("waiting for node {id} at {address}: {reason}")
         };
         match self.first_member {
+            _ if self.copies_state => vec![format!(
+                "node {} is not ready: it copies the state of the cluster",
+                self.node
+            )],
             None => vec![format!("node {} waits until a cluster adds it", self.node)],
             Some(first) if self.unreachable.is_empty() => vec![format!(
                 "waiting for node {first} to begin the cluster: it must reach all initial members"
@@ -185,7 +192,7 @@ pub(crate) async fn probe(exchanger: &Exchanger, target: &Target) -> Result<Node
 impl RaftNode {
     /// Returns the members that this node has reached in the last three seconds.
     pub fn reach(&self) -> Reach {
-        self.exchanger().reach()
+        self.with_progress(self.exchanger().reach())
     }
 
     /// Asks all members now. Takes less than two seconds.
@@ -197,13 +204,28 @@ impl RaftNode {
             let unreachable = answers.into_iter().filter_map(Result::err);
             Reach::new(&exchanger, unreachable.collect())
         });
-        probed.await.unwrap_or_else(|_| self.reach())
+        let probed = probed.await;
+        probed.map_or_else(|_| self.reach(), |reach| self.with_progress(reach))
+    }
+
+    fn with_progress(&self, mut reach: Reach) -> Reach {
+        reach.copies_state = self.receiving().is_some();
+        reach
     }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_new_node_that_copies_the_state_does_not_wait_to_be_added() {
+        let mut reach = Reach::default();
+        assert_eq!(reach.problems(), ["node 0 waits until a cluster adds it"]);
+        reach.copies_state = true;
+        let copies = "node 0 is not ready: it copies the state of the cluster";
+        assert_eq!(reach.problems(), [copies]);
+    }
 
     #[test]
     fn a_change_that_is_half_done_needs_both_majorities() {

@@ -31,12 +31,15 @@ pub struct Machine {
     membership: Bytes,
     /// True while entries are applied a second time: their effects were released the first time.
     again: bool,
+    /// The newest mark that Raft may know as a snapshot. It may purge the log up to there.
+    purgeable: Option<Position>,
 }
 
 impl Machine {
     pub(super) fn new(core: Arc<Core>) -> Self {
         let membership = core.store.meta();
         Self {
+            purgeable: core.store.manifest().manifest().position,
             core,
             membership,
             again: false,
@@ -197,6 +200,7 @@ impl StateMachine for Machine {
         let Some(position) = pinned.manifest().position else {
             return Ok(None);
         };
+        self.purgeable = self.purgeable.max(Some(position));
         Ok(Some(SnapshotFiles {
             position,
             membership: pinned.manifest().meta.clone(),
@@ -222,6 +226,7 @@ impl StateMachine for Machine {
         let store: &StateStore<StateRecord> = &self.core.store;
         store.install(*staged).map_err(Fault::new)?;
         self.membership = store.meta();
+        self.purgeable = self.purgeable.max(store.applied());
         let meta = namespace::meta(&self.core.view()).map_err(Fault::new)?;
         check_engine_version(&self.core, meta.engine_version)?;
         self.core
@@ -232,13 +237,8 @@ impl StateMachine for Machine {
 
     fn is_to_rebuild(&self, position: Position) -> bool {
         let reached = self.core.store.applied() >= Some(position);
-        reached && self.core.in_minority() && {
-            let durable = self.core.store.durable();
-            let durable = durable.borrow().position;
-            // A rebuild replays the log after `position`, and the log before a durable mark may be
-            // purged.
-            durable.is_none_or(|durable| durable.index <= position.index)
-        }
+        // A rebuild replays the log after `position`.
+        reached && self.core.in_minority() && self.purgeable <= Some(position)
     }
 
     fn rebuild(

@@ -71,7 +71,9 @@ pub(super) async fn purge_log(core: &Core) {
     let mut durable = core.store.durable();
     loop {
         let position = durable.borrow_and_update().position;
-        if let Some(position) = position
+        // A rebuild applies the log again, and the copy of a large state outlasts many marks.
+        let awaits_rebuild = core.in_minority() && !core.disk_low.load(Ordering::Relaxed);
+        if let Some(position) = position.filter(|_| !awaits_rebuild)
             && let Err(error) = raft.snapshot_durable(position.index).await
         {
             tracing::debug!(%error, "the log is not purged");

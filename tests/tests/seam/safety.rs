@@ -4,6 +4,7 @@ use crate::worker::{Client, event_types, history};
 use crate::{assert_equal_replicas, has_events, start_three_nodes, trace_of};
 use std::time::Duration;
 use steadfast::shard::{Class, Shard, Unavailable};
+use steadfast::sizes::Sizes;
 use steadfast::telemetry::Page;
 use steadfast_engine::id::{ExecutionKind, NamespaceNumber};
 use steadfast_engine::read::namespace;
@@ -37,7 +38,9 @@ fn shard(cluster: &Cluster, id: u64) -> Shard {
 
 fn count_listed(shard: &Shard) -> usize {
     let prefix = visibility_prefix(ExecutionKind::Workflow, default_namespace(shard));
-    let rows = shard.view().scan(&prefix, &prefix_end(&prefix), 100, false);
+    let rows = shard
+        .view()
+        .scan(&prefix, &prefix_end(&prefix), 1_000, false);
     rows.unwrap().len()
 }
 
@@ -113,6 +116,40 @@ fn a_follower_with_another_state_is_rebuilt_from_the_majority() {
 #[test]
 fn a_leader_with_another_state_hands_over_and_is_rebuilt() {
     trace_of(2, |trace| minority(2, true, trace));
+}
+
+/// The copy of the majority's files takes longer than several marks, as with a large state.
+async fn slow_rebuild(seed: u64, trace: Trace) {
+    let sizes = Sizes {
+        mark_every: Duration::from_millis(250),
+        keep_entries: 100,
+        ..Sizes::default()
+    };
+    let cluster = Cluster::start_sized(seed, 3, sizes, &trace).await.unwrap();
+    let client = Client::new(cluster.nodes().clone(), &trace);
+    client.start("first", "order").await;
+    sleep(Duration::from_secs(1)).await;
+    let wrong = cluster.leader(None).await % 3 + 1;
+    for other in (1..=3).filter(|other| *other != wrong) {
+        cluster.slow(other, wrong, Duration::from_millis(400));
+    }
+    let wrong_one = shard(&cluster, wrong);
+    corrupt(&wrong_one);
+    for number in 0..200 {
+        client.start(&format!("order {number}"), "order").await;
+        sleep(Duration::from_millis(100)).await;
+    }
+    assert_eq!(metric(&wrong_one, "rebuilds_total"), 1);
+    cluster.heal();
+    sleep(Duration::from_secs(5)).await;
+    assert_eq!(count_listed(&wrong_one), 201);
+    assert_equal_replicas(&cluster);
+    cluster.stop().await;
+}
+
+#[test]
+fn a_rebuild_may_outlast_several_marks() {
+    trace_of(5, |trace| slow_rebuild(5, trace));
 }
 
 fn set_config() -> Mutation {

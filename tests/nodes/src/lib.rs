@@ -10,7 +10,7 @@ pub use options::{Addresses, dev, members, proxy, restore, restore_from_data_dir
 pub use ports::free_ports;
 pub use process::{Process, write_into};
 pub use rustix::process::Signal;
-pub use usage::{bytes_in, cpu_ms, metric, rss_kib};
+pub use usage::{bytes_in, cpu_ms, metric, peak_rss_kib, rss_kib};
 
 use std::io;
 use std::path::PathBuf;

@@ -8,10 +8,19 @@ const MS_PER_TICK: u64 = 10;
 
 /// Returns the resident memory of a process.
 pub fn rss_kib(pid: u32) -> io::Result<u64> {
+    status_kib(pid, "VmRSS:")
+}
+
+/// Returns the most resident memory that a process has ever had.
+pub fn peak_rss_kib(pid: u32) -> io::Result<u64> {
+    status_kib(pid, "VmHWM:")
+}
+
+fn status_kib(pid: u32, name: &str) -> io::Result<u64> {
     let status = std::fs::read_to_string(format!("/proc/{pid}/status"))?;
-    let line = status.lines().find_map(|line| line.strip_prefix("VmRSS:"));
+    let line = status.lines().find_map(|line| line.strip_prefix(name));
     let kib = line.and_then(|line| line.split_whitespace().next()?.parse().ok());
-    kib.ok_or_else(|| io::Error::other(format!("process {pid} has no VmRSS")))
+    kib.ok_or_else(|| io::Error::other(format!("process {pid} has no {name}")))
 }
 
 /// Returns the CPU time that a process has used.

@@ -70,7 +70,7 @@ enum Command {
         /// Only create very many schedules, and measure how fast a thousand of them act at once
         #[arg(long, conflicts_with_all = ["quick", "strace", "endurance", "failover"])]
         schedules: bool,
-        /// Only run a million workflows, and measure filtered lists of them
+        /// Only run three million workflows, and measure lists and CPU beside them
         #[arg(long, conflicts_with_all = ["quick", "strace", "endurance", "failover", "schedules"])]
         lists: bool,
         /// Only compare the Rust SDK's worker with the official Python SDK's
@@ -81,10 +81,14 @@ enum Command {
         against: Option<PathBuf>,
         #[command(flatten)]
         growth: bench::GrowthArgs,
+        /// Number of nodes for --growth (3) or --lists (1)
+        #[arg(long, value_parser = clap::value_parser!(u32).range(1..))]
+        nodes: Option<u32>,
         /// Number of kills for --failover
         #[arg(long, default_value_t = 100, requires = "failover")]
         kills: u32,
-        /// Number of workflows for --strace (2,000), --endurance (500,000) or --growth (20,000)
+        /// Number of workflows for --strace (2,000), --endurance (500,000), --growth (20,000) or
+        /// --lists (3,000,000)
         #[arg(long)]
         workflows: Option<u64>,
     },
@@ -172,9 +176,19 @@ fn main() -> ExitCode {
             ..
         } => bench::run_failover(kills),
         Command::Bench {
-            growth, workflows, ..
-        } if growth.is_chosen => bench::run_growth(&growth, workflows.unwrap_or(20_000)),
-        Command::Bench { lists: true, .. } => bench::run_lists(),
+            growth,
+            nodes,
+            workflows,
+            ..
+        } if growth.is_chosen => {
+            bench::run_growth(&growth, nodes.unwrap_or(3), workflows.unwrap_or(20_000))
+        }
+        Command::Bench {
+            lists: true,
+            nodes,
+            workflows,
+            ..
+        } => bench::run_lists(nodes.unwrap_or(1), workflows),
         Command::Bench {
             schedules: true, ..
         } => bench::run_schedules(),

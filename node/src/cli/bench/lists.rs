@@ -19,8 +19,6 @@ use uuid::Uuid;
 
 const AT_ONCE: usize = 128;
 const CALL_LIMIT: Duration = Duration::from_secs(60);
-/// A start ends the last execution of the same id, so this is also the number of open executions.
-const IDS: u32 = 50_000;
 /// One of so many executions has the rare type, and one has the rare status.
 const RARE: u32 = 10_000;
 const CUSTOMER: &str = "BenchCustomer";
@@ -49,15 +47,17 @@ pub struct ListTime {
     pub max_ms: f64,
 }
 
-/// Starts the executions, and measures lists of them.
+/// Starts the executions, and measures lists of them. A start ends the last execution of the same
+/// id, so `ids` is also the number of open executions.
 pub(super) async fn run(
     client: &RawClient,
     executions: u32,
+    ids: u32,
     dev: Option<&DevFile>,
 ) -> Result<ListReport, Failure> {
     let prefix = Uuid::new_v4().simple().to_string();
     let begun = (Instant::now(), SystemTime::now());
-    let calls = (0..executions).map(|number| start(client, &prefix, number));
+    let calls = (0..executions).map(|number| start(client, &prefix, number, ids));
     let mut calls = stream::iter(calls).buffer_unordered(AT_ONCE);
     while let Some(started) = calls.next().await {
         started?;
@@ -89,7 +89,7 @@ pub(super) async fn run(
         "GROUP BY ExecutionStatus".to_owned(),
         "WorkflowType = 'Type 3' AND ExecutionStatus = 'Terminated'".to_owned(),
         format!("{CUSTOMER} = 'customer 77'"),
-        format!("StartTime > '{from}'"),
+        format!("StartTime > '{}'", middle(990)),
     ] {
         counts.push(measure(client, query, count).await?);
     }
@@ -102,17 +102,17 @@ pub(super) async fn run(
     })
 }
 
-async fn start(client: &RawClient, prefix: &str, number: u32) -> Result<(), Failure> {
+async fn start(client: &RawClient, prefix: &str, number: u32, ids: u32) -> Result<(), Failure> {
     let is_rare = |rest| number % RARE == rest;
     let name = match is_rare(1) {
         true => "Rare".to_owned(),
         false => format!("Type {}", number % 10),
     };
     // Each customer's executions are spread over the whole time.
-    let customer = keyword_payload(&format!("customer {}", number % IDS / 2));
+    let customer = keyword_payload(&format!("customer {}", number % ids / 2));
     let request = wire::StartWorkflowExecutionRequest {
         namespace: client.namespace().to_owned(),
-        workflow_id: format!("{prefix}-{}", number % IDS),
+        workflow_id: format!("{prefix}-{}", number % ids),
         request_id: format!("{prefix}-{number}"),
         workflow_type: Some(WorkflowType { name }),
         task_queue: Some(TaskQueue {

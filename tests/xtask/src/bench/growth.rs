@@ -7,6 +7,7 @@ use crate::{document, say};
 use rustix::process::{Pid, Signal, kill_process};
 use std::thread::sleep;
 use std::time::{Duration, Instant};
+use steadfast_test_nodes::peak_rss_kib;
 
 const MIB: u64 = 1 << 20;
 const INPUT_BYTES: u64 = 32 << 10;
@@ -22,8 +23,16 @@ const DISK_MAX: f64 = 1.0;
 const WRITTEN_MAX: f64 = 6.0;
 /// The target for the state files of a closed workflow with one activity.
 const WORKFLOW_BYTES_TARGET: u64 = 1_500;
-/// A smaller state fits into the caches, and shows too little for the document.
-const WRITTEN_FROM_MIB: u64 = 1_000;
+/// The document has a table for each of these runs: sizes, nodes, memory budget, and the command.
+const DOCUMENTED: [(&[u64], &str, u64, &str); 2] = [
+    (&[200, 2_000], "3", 1_024, "bench --growth"),
+    (
+        &[1_000, 10_000],
+        "1",
+        256,
+        "bench --growth --sizes 1000,10000 --nodes 1 --memory-mib 256",
+    ),
+];
 
 /// The options of `--growth`.
 #[derive(Debug, clap::Args)]
@@ -36,9 +45,9 @@ pub(crate) struct GrowthArgs {
     #[arg(long, value_name = "MIB", value_delimiter = ',', default_value = "200,2000",
           requires = "growth", value_parser = clap::value_parser!(u64).range(1..=1 << 30))]
     sizes: Vec<u64>,
-    /// Number of nodes for --growth
-    #[arg(long, default_value_t = 3, requires = "growth")]
-    nodes: u32,
+    /// Memory budget of each node for --growth
+    #[arg(long, value_name = "MIB", default_value_t = 1_024, requires = "growth")]
+    memory_mib: u64,
 }
 
 /// The figures of one size.
@@ -52,23 +61,25 @@ struct Figures {
     written: f64,
     /// Resident memory of the largest node.
     memory_mib: u64,
+    /// The most that a node has had since its last start.
+    peak_mib: u64,
     restart_s: f64,
 }
 
 /// Measures each size, and writes the table.
-pub(crate) fn run(args: &GrowthArgs, workflows: u64) -> Result<(), String> {
+pub(crate) fn run(args: &GrowthArgs, nodes: u32, workflows: u64) -> Result<(), String> {
     if !args.sizes.is_sorted_by(|one, next| one < next) {
         return Err("--sizes must ascend".into());
     }
     cluster::build()?;
-    let nodes = args.nodes.to_string();
+    let (nodes, budget) = (nodes.to_string(), args.memory_mib.to_string());
     let workflow_bytes = measure_workflow_bytes(&nodes, workflows)?;
     let workflow = format!(
         "State files of a closed workflow with one activity: {workflow_bytes} bytes (mean of \
          {workflows}; the target is {WORKFLOW_BYTES_TARGET})."
     );
     say(&workflow);
-    let mut cluster = Cluster::start_with(&["--nodes", &nodes])?;
+    let mut cluster = Cluster::start_with(&["--nodes", &nodes, "--memory-mib", &budget])?;
     let mut all: Vec<Figures> = Vec::new();
     for mib in &args.sizes {
         let before_mib = all.last().map_or(0, |before| before.input_mib);
@@ -80,17 +91,19 @@ pub(crate) fn run(args: &GrowthArgs, workflows: u64) -> Result<(), String> {
         return Err("--sizes needs a size".into());
     };
     let text = format!(
-        "{}\n`steadfast dev --nodes {nodes}`, default configuration, every write synced to disk.\n\n\
+        "{}\n`steadfast dev --nodes {nodes} --memory-mib {budget}`, every write synced to disk.\n\n\
          | inputs MiB | MiB a second | disk of a node MiB | bytes written for a byte | memory MiB | \
-         next start after s |\n|---|---|---|---|---|---|\n{}\n{workflow}",
+         peak MiB | next start after s |\n|---|---|---|---|---|---|---|\n{}\n{workflow}",
         document::setting(&cluster::program()),
         all.iter().map(row).collect::<String>(),
     );
     say(&text);
-    if last.input_mib >= WRITTEN_FROM_MIB {
-        document::replace(super::DOCUMENT, "bench --growth", &text)?;
+    for (sizes, count, mib, command) in DOCUMENTED {
+        if args.sizes == sizes && nodes == count && args.memory_mib == mib {
+            document::replace(super::DOCUMENT, command, &text)?;
+        }
     }
-    let missed = missed(first, last);
+    let missed = missed(first, last, args.memory_mib);
     match missed.is_empty() {
         true => Ok(()),
         false => Err(missed.join("; ")),
@@ -132,7 +145,9 @@ fn grow(cluster: &mut Cluster, before_mib: u64, mib: u64) -> Result<Figures, Str
     sleep(SETTLE);
     let written = written_bytes(&nodes[0])? - written_before;
     let samples = Sample::of_all(&nodes)?;
+    let mut peak_kib = 0;
     for node in &nodes {
+        peak_kib = peak_kib.max(peak_rss_kib(node.pid).map_err(|error| error.to_string())?);
         let pid = i32::try_from(node.pid).ok().and_then(Pid::from_raw);
         let pid = pid.ok_or("dev.json has no process id")?;
         kill_process(pid, Signal::KILL).map_err(|error| format!("kill {}: {error}", node.pid))?;
@@ -145,6 +160,7 @@ fn grow(cluster: &mut Cluster, before_mib: u64, mib: u64) -> Result<Figures, Str
         disk_mib: samples[0].disk_mib,
         written: written as f64 / (added_mib * MIB) as f64,
         memory_mib: samples.iter().map(|node| node.rss_mib).max().unwrap_or(0),
+        peak_mib: peak_kib >> 10,
         restart_s,
     })
 }
@@ -173,18 +189,19 @@ fn written_bytes(node: &Node) -> Result<u64, String> {
 
 fn row(figures: &Figures) -> String {
     format!(
-        "| {} | {:.1} | {} | {:.1} | {} | {:.1} |\n",
+        "| {} | {:.1} | {} | {:.1} | {} | {} | {:.1} |\n",
         figures.input_mib,
         figures.mib_per_second,
         figures.disk_mib,
         figures.written,
         figures.memory_mib,
+        figures.peak_mib,
         figures.restart_s
     )
 }
 
 /// Returns the limits that the last size breaks.
-fn missed(first: &Figures, last: &Figures) -> Vec<String> {
+fn missed(first: &Figures, last: &Figures, budget_mib: u64) -> Vec<String> {
     let restart = last.restart_s / first.restart_s;
     let memory = last.memory_mib as f64 / first.memory_mib as f64;
     let disk = last.disk_mib as f64 / last.input_mib as f64;
@@ -198,6 +215,11 @@ fn missed(first: &Figures, last: &Figures) -> Vec<String> {
             "memory relative to the first size",
             memory,
             MEMORY_FACTOR_MAX,
+        ),
+        (
+            "peak of memory, MiB",
+            last.peak_mib as f64,
+            budget_mib as f64,
         ),
         ("disk relative to the inputs", disk, DISK_MAX),
         ("bytes written for a byte", last.written, WRITTEN_MAX),
@@ -220,13 +242,14 @@ mod tests {
             disk_mib,
             written,
             memory_mib,
+            peak_mib: 2 * memory_mib,
             restart_s,
         };
         let first = figures(200, 900, 9.0, 100, 2.0);
-        assert!(missed(&first, &figures(2_000, 2_000, 6.0, 129, 3.0)).is_empty());
+        assert!(missed(&first, &figures(2_000, 2_000, 6.0, 129, 3.0), 258).is_empty());
         assert_eq!(
-            missed(&first, &figures(2_000, 2_001, 6.1, 131, 3.1)).len(),
-            4
+            missed(&first, &figures(2_000, 2_001, 6.1, 131, 3.1), 258).len(),
+            5
         );
     }
 }

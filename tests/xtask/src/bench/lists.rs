@@ -1,48 +1,103 @@
-//! Runs a million workflows, and measures the first page of filtered lists of them, and counts.
+//! Fills a cluster with millions of workflows. Measures lists and counts of them, and the CPU of
+//! further workflows beside that of an empty cluster.
 
 use super::To;
 use super::cluster::{self, Cluster};
-use crate::{document, say};
+use crate::{document, say, target_dir};
 use serde_json::Value;
+use std::time::Duration;
+use steadfast_test_nodes::cpu_ms;
 
-const EXECUTIONS: &str = "1000000";
+/// A third of them stays open.
+const EXECUTIONS: u64 = 3_000_000;
 /// Limit of the median time of a page, in milliseconds.
 const P50_MS_MAX: f64 = 10.0;
+/// Limit of the CPU of a workflow, relative to the empty cluster.
+const CPU_FACTOR_MAX: f64 = 1.2;
+const TURNS: usize = 5;
+const TURN_WORKFLOWS: u32 = 20_000;
+/// Before the first and after the last turn, the nodes get this time to write their files.
+const SETTLE: Duration = Duration::from_secs(35);
 
-pub(crate) fn run() -> Result<(), String> {
+pub(crate) fn run(nodes: u32, executions: Option<u64>) -> Result<(), String> {
     cluster::build()?;
-    let cluster = Cluster::start_with(&["--search-attribute", "BenchCustomer=Keyword"])?;
-    let report = cluster.measure(To::Leader, &["--executions", EXECUTIONS])?;
+    let (count, nodes) = (executions.unwrap_or(EXECUTIONS), nodes.to_string());
+    let options = [
+        "--nodes",
+        &nodes,
+        "--search-attribute",
+        "BenchCustomer=Keyword",
+    ];
+    let full = Cluster::start_with(&options)?;
+    let (all, open) = (count.to_string(), count.div_ceil(3).to_string());
+    let report = full.measure(To::Leader, &["--executions", &all, "--open", &open])?;
     let memory = report["rss_mib"].as_array().into_iter().flatten();
     let memory: Vec<String> = memory.map(ToString::to_string).collect();
     let mut text = format!(
-        "{}\nThree nodes of `steadfast dev`, with {EXECUTIONS} executions, {:.0} started a \
-         second. Memory: {} MiB. A page has up to 100 executions.\n\n\
-         | filter | found | p50 ms | longest of 20 ms |\n|---|---|---|---|\n",
+        "{}\n`steadfast dev --nodes {nodes}` with {all} executions, of which {open} are open; \
+         {:.0} started a second. Memory: {} MiB. A page has up to 100 executions.\n",
         document::setting(&cluster::program()),
         report["started_per_second"].as_f64().unwrap_or_default(),
         memory.join(" + "),
     );
-    let mut slow = Vec::new();
-    for list in report["lists"].as_array().into_iter().flatten() {
-        text.push_str(&row(list));
-        if list["p50_ms"].as_f64().is_none_or(|p50| p50 > P50_MS_MAX) {
-            slow.push(list["query"].as_str().unwrap_or_default());
-        }
-    }
-    text.push_str("\n| count | found | p50 ms | longest of 20 ms |\n|---|---|---|---|\n");
-    for count in report["counts"].as_array().into_iter().flatten() {
-        text.push_str(&row(count));
+    let measured = |key: &str| report[key].as_array().into_iter().flatten();
+    for (key, name) in [("lists", "filter"), ("counts", "count")] {
+        text += &format!("\n| {name} | found | p50 ms | longest of 20 ms |\n|---|---|---|---|\n");
+        text.extend(measured(key).map(row));
     }
     say(&text);
-    document::replace(super::DOCUMENT, "bench --lists", &text)?;
-    if slow.is_empty() {
-        return Ok(());
+    let empty = target_dir().join("bench-other");
+    let empty = Cluster::with_options(cluster::program(), empty, &options)?;
+    let [empty_ms, full_ms] = cpu_of_a_workflow([&empty, &full])?;
+    let factor = full_ms / empty_ms;
+    let cpu = format!(
+        "\nServer CPU of a further workflow: {full_ms:.3} ms, and {empty_ms:.3} ms on an empty \
+         cluster. The ratio is {factor:.2}."
+    );
+    say(&cpu);
+    if executions.is_none() {
+        document::replace(super::DOCUMENT, "bench --lists", &(text + &cpu))?;
     }
-    let slow = slow.join("; ");
-    Err(format!(
-        "these lists take more than {P50_MS_MAX} ms: {slow}"
-    ))
+    let is_slow = |list: &&Value| list["p50_ms"].as_f64().is_none_or(|p50| p50 > P50_MS_MAX);
+    let mut missed: Vec<String> = measured("lists")
+        .filter(is_slow)
+        .map(|list| format!("{} takes more than {P50_MS_MAX} ms", list["query"]))
+        .collect();
+    if factor > CPU_FACTOR_MAX {
+        missed.push(format!("the ratio of the CPU is above {CPU_FACTOR_MAX}"));
+    }
+    match missed.is_empty() {
+        true => Ok(()),
+        false => Err(missed.join("; ")),
+    }
+}
+
+/// Runs the same load on both clusters in turns. Returns the CPU milliseconds of each for a
+/// workflow. The time between the turns counts too, because the nodes merge files in it.
+fn cpu_of_a_workflow(clusters: [&Cluster; 2]) -> Result<[f64; 2], String> {
+    let workflows = TURN_WORKFLOWS.to_string();
+    let load = ["--warmup", "0", "--workflows", &workflows];
+    // Merges of the files that filled the cluster do not belong to the further workflows.
+    std::thread::sleep(SETTLE);
+    let before = [cpu_of(clusters[0])?, cpu_of(clusters[1])?];
+    for turn in 0..TURNS {
+        for index in [turn % 2, (turn + 1) % 2] {
+            let report = clusters[index].measure(To::Leader, &load)?;
+            let (speed, cpu) = (&report["per_second"], &report["servers"]["cpu"]);
+            let name = ["empty", "full"][index];
+            say(&format!("{name}: {speed} a second, {cpu} ms"));
+        }
+    }
+    std::thread::sleep(SETTLE);
+    let after = [cpu_of(clusters[0])?, cpu_of(clusters[1])?];
+    let workflows = TURNS as f64 * f64::from(TURN_WORKFLOWS);
+    Ok([0, 1].map(|index| (after[index] - before[index]) as f64 / workflows))
+}
+
+fn cpu_of(cluster: &Cluster) -> Result<u64, String> {
+    let each = cluster.nodes()?.into_iter().map(|node| cpu_ms(node.pid));
+    each.sum::<Result<u64, _>>()
+        .map_err(|error| error.to_string())
 }
 
 /// Returns the row of a list or a count.

@@ -10,8 +10,9 @@
 //! [`Core`] has what every node has. `office::Office` has what only a leader has; `lead::run`
 //! begins and ends it.
 
-mod admission;
+pub(crate) mod admission;
 mod apply;
+mod brake;
 mod candidacy;
 mod claim;
 mod delivery;
@@ -412,6 +413,10 @@ impl Shard {
     #[must_use]
     pub fn telemetry(&self) -> &Telemetry {
         &self.core.telemetry
+    }
+
+    pub(crate) fn sizes(&self) -> &Sizes {
+        &self.core.sizes
     }
 
     /// Returns the text of a random UUID.

@@ -15,6 +15,11 @@ pub const MEMORY_MIB_MIN: u64 = 256;
 /// One TiB. A larger number was probably meant as bytes.
 pub const MEMORY_MIB_MAX: u64 = 1 << 20;
 
+/// What a node needs beside the parts that follow the budget: its program, tables and buffers.
+const FIXED_BYTES: u64 = 160 << 20;
+/// Limits the overlays that wait for the keeper.
+const FROZEN_MAX: usize = 3;
+
 /// The sizes of one node. Nodes of a cluster may have different sizes.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Sizes {
@@ -69,17 +74,16 @@ impl Default for Sizes {
 }
 
 impl Sizes {
-    /// Returns the sizes for a memory budget. The overlay and four frozen ones take five times
-    /// `mark_bytes`, so all parts together take less than seven eighths of the budget.
+    /// Returns the sizes for a memory budget.
     #[must_use]
     pub fn of_memory(mib: u64) -> Self {
         let (log, state) = (LogOptions::default(), StateOptions::new(grouping));
         let memory_bytes = mib.clamp(MEMORY_MIB_MIN, MEMORY_MIB_MAX) << 20;
-        let part = |divisor: u64| usize::try_from(memory_bytes / divisor).unwrap_or(usize::MAX);
+        let part = |divisor| part(memory_bytes, divisor);
         Self {
             memory_bytes,
             segment_bytes: log.segment_bytes,
-            log_cache_bytes: memory_bytes / 16,
+            log_cache_bytes: part(16) as u64,
             keep_entries: 20_000,
             keep_bytes: 128 << 20,
             mark_bytes: part(16),
@@ -87,10 +91,10 @@ impl Sizes {
             page_bytes: state.page_bytes,
             large_bytes: state.large_bytes,
             file_bytes: state.file_bytes,
-            cache_bytes: memory_bytes / 8,
+            cache_bytes: part(8) as u64,
             dead_range_records: state.dead_range_records,
             index_records: state.index_records,
-            index_cache_bytes: memory_bytes / 128,
+            index_cache_bytes: part(128) as u64,
             merge_min_bytes: state.merge_min_bytes,
             merge_max_deltas: state.merge_max_deltas,
             min_free_bytes: state.min_free_bytes,
@@ -98,6 +102,21 @@ impl Sizes {
             worker_bytes: part(16),
             batch_max: usize::MAX,
         }
+    }
+
+    /// Limits the encoded mutations that are not applied yet. More would only wait longer.
+    pub(crate) fn mutation_bytes(&self) -> usize {
+        part(self.memory_bytes, 32).clamp(8 << 20, 32 << 20)
+    }
+
+    /// Limits the large requests in progress. Each is in memory twice: as it came, and decoded.
+    pub(crate) fn request_bytes(&self) -> usize {
+        part(self.memory_bytes, 8)
+    }
+
+    /// Limits the large answers of reads that wait for their connection.
+    pub(crate) fn answer_bytes(&self) -> usize {
+        part(self.memory_bytes, 16)
     }
 
     /// Returns the size of a loop's batch, whose limit in production is `usual`.
@@ -119,6 +138,7 @@ impl Sizes {
     pub(crate) fn state(&self) -> StateOptions {
         StateOptions {
             indexed: QUEUE_PREFIXES,
+            max_frozen: FROZEN_MAX,
             index_records: self.index_records,
             page_bytes: self.page_bytes,
             large_bytes: self.large_bytes,
@@ -131,6 +151,12 @@ impl Sizes {
             ..StateOptions::new(grouping)
         }
     }
+}
+
+/// Returns a part of a budget. Below 800 MiB the parts shrink faster, to leave the fixed bytes.
+fn part(memory_bytes: u64, divisor: u64) -> usize {
+    let shared = memory_bytes.min(memory_bytes.saturating_sub(FIXED_BYTES) / 4 * 5);
+    usize::try_from(shared / divisor).unwrap_or(usize::MAX)
 }
 
 #[cfg(test)]
@@ -148,14 +174,13 @@ mod tests {
     }
 
     #[test]
-    fn the_parts_leave_an_eighth_of_each_budget() {
-        for mib in [MEMORY_MIB_MIN, 1000, MEMORY_MIB_MAX] {
+    fn the_parts_that_an_overload_fills_leave_the_fixed_bytes() {
+        for mib in [MEMORY_MIB_MIN, 500, 800, 1000, MEMORY_MIB_MAX] {
             let sizes = Sizes::of_memory(mib);
-            let state = sizes.state();
-            let overlays = sizes.mark_bytes * (state.max_frozen + 1);
-            let limits = (overlays + sizes.query_bytes + sizes.worker_bytes) as u64;
-            let caches = sizes.log().cache_bytes + state.cache_bytes + sizes.index_cache_bytes;
-            assert!(limits + caches <= (mib << 20) / 8 * 7, "{sizes:?}");
+            let overlays = sizes.mark_bytes * (FROZEN_MAX + 1) * 3 / 2;
+            let parts = (overlays + sizes.request_bytes() + sizes.answer_bytes()) as u64;
+            let caches = sizes.log_cache_bytes + sizes.cache_bytes + sizes.index_cache_bytes;
+            assert!(parts + caches + FIXED_BYTES <= mib << 20, "{sizes:?}");
         }
     }
 }

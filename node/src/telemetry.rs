@@ -57,6 +57,8 @@ pub struct Telemetry {
     pub entries: Counter,
     /// Proposals refused because too much was in progress.
     pub overloaded: Counter,
+    /// Pauses of the proposer, because the overlay waited for the keeper.
+    pub write_pauses: Counter,
     /// Proposals whose outcome stayed unknown.
     pub unknown: Counter,
     /// Linearizable reads.
@@ -152,10 +154,11 @@ impl Telemetry {
 
     /// Writes all counters into a page.
     pub fn render(&self, page: &mut Page) {
-        let counters: [(&str, &Counter); 13] = [
+        let counters: [(&str, &Counter); 14] = [
             ("proposals_total", &self.proposals),
             ("entries_total", &self.entries),
             ("overloaded_total", &self.overloaded),
+            ("write_pauses_total", &self.write_pauses),
             ("unknown_total", &self.unknown),
             ("reads_total", &self.reads),
             ("polls_answered_total", &self.polls_answered),

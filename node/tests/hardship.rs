@@ -4,6 +4,8 @@
 
 #[path = "hardship/in_memory.rs"]
 mod in_memory;
+#[path = "hardship/memory.rs"]
+mod memory;
 #[path = "hardship/processes.rs"]
 mod processes;
 

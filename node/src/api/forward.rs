@@ -11,10 +11,12 @@ mod count;
 pub mod fuzz;
 mod malformed;
 mod method;
+mod room;
 
-use self::body::{CollectError, Guarded, collect, cut_failures, frame, full, message, unpack};
+use self::body::{Guarded, WholeAnswer, cut_failures, frame, full, message};
 use self::channels::Channels;
 use self::method::Method;
+use self::room::Room;
 use super::call::{Arrived, FORWARDED_HEADER, POLL_HEADER, parse_timeout, poll_text, timeout_text};
 use super::deliver::Delivered;
 use super::route::Route;
@@ -55,11 +57,13 @@ const PANICKED: &str = "the call met a bug in the server; please report it with 
 pub(crate) struct ForwardLayer {
     api: Arc<Api>,
     channels: Arc<Channels>,
+    room: Arc<Room>,
 }
 
 impl ForwardLayer {
     pub(crate) fn new(api: Arc<Api>) -> Self {
         Self {
+            room: Arc::new(Room::new(api.shard.sizes())),
             api,
             channels: Arc::new(Channels::default()),
         }
@@ -73,6 +77,7 @@ impl<S> Layer<S> for ForwardLayer {
             inner,
             api: self.api.clone(),
             channels: self.channels.clone(),
+            room: self.room.clone(),
         }
     }
 }
@@ -82,6 +87,7 @@ pub(crate) struct Forward<S> {
     inner: S,
     api: Arc<Api>,
     channels: Arc<Channels>,
+    room: Arc<Room>,
 }
 
 impl<S> Service<Request<Body>> for Forward<S>
@@ -152,20 +158,13 @@ where
             return Err(convert_unavailable(Unavailable::NotLeader));
         }
         let (mut parts, body) = request.into_parts();
-        let body = match collect(body).await {
-            Ok(body) => body,
-            Err(CollectError::TooLarge(bytes)) => return Err(too_large(bytes)),
-            Err(CollectError::SeveralMessages) => {
-                return Err(Status::internal("the request has more than one message"));
-            }
-            Err(CollectError::Broken(error)) => return Err(Status::cancelled(error.to_string())),
-        };
         let timeout = parts
             .headers
             .get("grpc-timeout")
             .and_then(|value| parse_timeout(value.to_str().ok()?));
         let deadline = arrived + timeout.unwrap_or(NO_DEADLINE).min(NO_DEADLINE);
-        let body = unpack(&parts.headers, body);
+        let received = self.room.receive(method, &parts.headers, body);
+        let (body, _admitted) = received.await?;
         // The body changes here, and the leader refuses a body of another length than announced.
         parts.headers.remove(http::header::CONTENT_LENGTH);
         if !forwarded {
@@ -174,13 +173,12 @@ where
         // Also for a forwarded call, because the other node may run an older program.
         self.api.check_size(method.name(), message(&body))?;
         let body = cut_failures(method.name(), body);
-        if forwarded {
-            // Only one hop: the node that forwarded the call searches for the leader again.
-            return self.local(Request::from_parts(parts, full(body))).await;
+        if method.is_read() {
+            return self.read(method, parts, body, arrived, deadline).await;
         }
-        if !method.is_poll() {
+        if forwarded || !method.is_poll() {
             let answer = self.forward(method, parts, body, arrived, deadline).await;
-            if method.is_shutdown_worker() {
+            if method.is_shutdown_worker() && !forwarded {
                 // Done even if no leader was reached, because the worker waits until its polls have
                 // ended.
                 self.api.shard.end_polls_of(&route.worker);
@@ -221,7 +219,33 @@ where
         }
     }
 
-    /// Sends a call that is no poll to the leader, or serves it here once this node leads.
+    /// Answers a read. If memory has no room for the answer, drops it and reads again when there is.
+    async fn read(
+        &mut self,
+        method: Method<'_>,
+        parts: request::Parts,
+        body: Bytes,
+        arrived: Instant,
+        deadline: Instant,
+    ) -> Result<Response<Body>, Status> {
+        let connection = parts.extensions.get().copied().unwrap_or_default();
+        let mut reserved = None;
+        loop {
+            let answer = self.forward(method, parts.clone(), body.clone(), arrived, deadline);
+            let (head, answer) = answer.await?.into_parts();
+            let answer = WholeAnswer::of(answer).await;
+            let answer = answer.ok_or_else(|| Status::internal("the answer is too large"))?;
+            let bytes = answer.len();
+            if let Some(held) = reserved.or_else(|| self.room.try_hold(connection, bytes)) {
+                return Ok(Response::from_parts(head, answer.holding(held).into_body()));
+            }
+            drop(answer);
+            reserved = Some(self.room.hold(connection, bytes, deadline).await?);
+        }
+    }
+
+    /// Sends a call to the leader, or serves it here once this node leads. A worker's poll comes
+    /// here only from another node.
     async fn forward(
         &mut self,
         method: Method<'_>,
@@ -230,6 +254,10 @@ where
         arrived: Instant,
         deadline: Instant,
     ) -> Result<Response<Body>, Status> {
+        if parts.headers.contains_key(FORWARDED_HEADER) {
+            // Only one hop: the node that forwarded the call searches for the leader again.
+            return self.local(Request::from_parts(parts, full(body))).await;
+        }
         let given = parts.headers.contains_key("grpc-timeout");
         // Counts from the first failure, so that a call which waited long for its answer is also
         // tried again.
@@ -263,7 +291,7 @@ where
                         Ok(Ok(response)) if is_not_leader(&response) => {}
                         Ok(Ok(response)) => {
                             let response = correct_size_error(response);
-                            return Ok(response.map(body::WholeAnswer::into_body));
+                            return Ok(response.map(WholeAnswer::into_body));
                         }
                         Ok(Err(failed)) if failed.was_sent && !method.is_read() => {
                             return Err(convert_unavailable(Unavailable::Unknown));
@@ -361,10 +389,10 @@ where
     }
 
     /// Converts the leader's answer to a poll. This node must deliver the task in it.
-    fn convert_poll_answer(&self, response: Response<body::WholeAnswer>) -> Response<Body> {
+    fn convert_poll_answer(&self, response: Response<WholeAnswer>) -> Response<Body> {
         let response = correct_size_error(response);
         let token = body::task_token(&response);
-        let response = response.map(body::WholeAnswer::into_body);
+        let response = response.map(WholeAnswer::into_body);
         match token {
             Some(token) => guard_task(&self.api.shard, response, token),
             None => response,

@@ -254,6 +254,10 @@ pub fn run(args: ServerArgs) -> Result<(), Failure> {
     if let Some(parent) = args.dev_parent {
         end_with_parent(parent)?;
     }
+    // With huge pages, the allocator keeps some 60 MiB more than the node uses.
+    if let Err(error) = rustix::thread::disable_transparent_huge_pages(true) {
+        tracing::debug!(%error, "cannot switch transparent huge pages off");
+    }
     let open = args.open_addresses();
     if !open.is_empty() {
         tracing::warn!(

@@ -1,19 +1,20 @@
-//! Limits the mutations that are not applied yet, by bytes and by count, so that memory is bounded.
+//! Limits work in progress by bytes and by count, so that memory is bounded.
 
 use super::Class;
 use parking_lot::Mutex;
 use std::sync::Arc;
 
-/// Limit of encoded mutations that are not applied yet, in bytes.
-pub(super) const BYTES_MAX: usize = 32 << 20;
 /// Limit of mutations that are not applied yet.
-pub(super) const COUNT_MAX: usize = 4_096;
+pub(super) const MUTATIONS_MAX: usize = 4_096;
 /// [`Class::Fills`] may use this many quarters of both limits. The rest is for [`Class::Drains`].
 const FILLS_QUARTERS: usize = 3;
 
-/// Counts the admitted mutations that are not applied yet.
-#[derive(Debug, Default, Clone)]
-pub(super) struct Admission(Arc<Mutex<Load>>);
+/// Counts admitted work: the mutations that are not applied yet, or the large requests.
+#[derive(Debug, Clone)]
+pub(crate) struct Admission {
+    limit: Load,
+    load: Arc<Mutex<Load>>,
+}
 
 #[derive(Debug, Default, Clone, Copy)]
 struct Load {
@@ -21,45 +22,52 @@ struct Load {
     count: usize,
 }
 
-/// An admitted mutation. Frees its room when dropped.
+/// Admitted work. Frees its room when dropped.
 #[derive(Debug)]
-pub(super) struct Admitted {
-    admission: Admission,
+pub(crate) struct Admitted {
+    load: Arc<Mutex<Load>>,
     bytes: usize,
 }
 
 impl Admission {
-    /// Admits a mutation, or returns `None` when a limit is reached.
-    pub(super) fn enter(&self, class: Class, bytes: usize) -> Option<Admitted> {
-        let (bytes_max, count_max) = match class {
-            Class::Drains => (BYTES_MAX, COUNT_MAX),
-            Class::Fills => (
-                BYTES_MAX / 4 * FILLS_QUARTERS,
-                COUNT_MAX / 4 * FILLS_QUARTERS,
-            ),
+    pub(crate) fn new(bytes: usize, count: usize) -> Self {
+        Self {
+            limit: Load { bytes, count },
+            load: Arc::default(),
+        }
+    }
+
+    /// Admits work, or returns `None` when a limit is reached.
+    pub(crate) fn enter(&self, class: Class, bytes: usize) -> Option<Admitted> {
+        let share = |limit: usize| match class {
+            Class::Drains => limit,
+            Class::Fills => limit / 4 * FILLS_QUARTERS,
         };
-        let mut load = self.0.lock();
-        if load.bytes + bytes > bytes_max || load.count >= count_max {
+        let mut load = self.load.lock();
+        let is_full =
+            load.bytes + bytes > share(self.limit.bytes) || load.count >= share(self.limit.count);
+        // Work above the limit would never be admitted otherwise.
+        if is_full && load.count > 0 {
             return None;
         }
         load.bytes += bytes;
         load.count += 1;
         Some(Admitted {
-            admission: self.clone(),
+            load: self.load.clone(),
             bytes,
         })
     }
 
-    /// Returns the bytes and the number of the admitted mutations.
+    /// Returns the bytes and the count of the admitted work.
     pub(super) fn load(&self) -> (usize, usize) {
-        let load = self.0.lock();
+        let load = self.load.lock();
         (load.bytes, load.count)
     }
 }
 
 impl Drop for Admitted {
     fn drop(&mut self) {
-        let mut load = self.admission.0.lock();
+        let mut load = self.load.lock();
         load.bytes -= self.bytes;
         load.count -= 1;
     }
@@ -71,11 +79,11 @@ mod tests {
 
     #[test]
     fn what_fills_leaves_a_quarter_for_what_drains() {
-        let admission = Admission::default();
+        let admission = Admission::new(32 << 20, MUTATIONS_MAX);
         let fills: Vec<_> = std::iter::from_fn(|| admission.enter(Class::Fills, 1)).collect();
-        assert_eq!(fills.len(), COUNT_MAX / 4 * 3);
+        assert_eq!(fills.len(), MUTATIONS_MAX / 4 * 3);
         let drains: Vec<_> = std::iter::from_fn(|| admission.enter(Class::Drains, 1)).collect();
-        assert_eq!(drains.len(), COUNT_MAX / 4);
+        assert_eq!(drains.len(), MUTATIONS_MAX / 4);
         drop(drains);
         assert!(admission.enter(Class::Fills, 1).is_none());
         drop(fills);
@@ -84,7 +92,7 @@ mod tests {
 
     #[test]
     fn bytes_are_bounded_too() {
-        let admission = Admission::default();
+        let admission = Admission::new(32 << 20, MUTATIONS_MAX);
         let big = 4 << 20;
         let fills: Vec<_> = std::iter::from_fn(|| admission.enter(Class::Fills, big)).collect();
         assert_eq!(fills.len(), 6);

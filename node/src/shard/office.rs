@@ -11,7 +11,7 @@
 //!   a late answer never ends a call of a later office.
 
 use super::Core;
-use super::admission::Admission;
+use super::admission::{Admission, MUTATIONS_MAX};
 use super::pending::Pending;
 use super::propose::Queued;
 use crate::batch::BatchJobs;
@@ -48,6 +48,8 @@ pub(crate) struct Office {
     resigning: AtomicBool,
     /// Makes the leader leave this office and take the next one.
     pub(super) renewal: Notify,
+    /// Makes the proposer add a mark to the log.
+    pub(super) mark_wanted: Notify,
 }
 
 impl Office {
@@ -56,7 +58,7 @@ impl Office {
         let (queue, queued) = mpsc::unbounded_channel();
         let office = Self {
             id,
-            admission: Admission::default(),
+            admission: Admission::new(sizes.mutation_bytes(), MUTATIONS_MAX),
             pending: Pending::default(),
             queue,
             matching: Matching::new(),
@@ -68,6 +70,7 @@ impl Office {
             serves: AtomicBool::new(false),
             resigning: AtomicBool::new(false),
             renewal: Notify::new(),
+            mark_wanted: Notify::new(),
         };
         (office, queued)
     }

@@ -2,6 +2,7 @@
 //! order.
 
 use super::admission::Admitted;
+use super::brake::Brake;
 use super::item::{BatchWriter, ENTRY_BYTES, ENTRY_MUTATIONS, encode_mark, encode_mutation};
 use super::pending::{Outcome, Waiting};
 use super::{Class, Core, Office, Unavailable};
@@ -42,7 +43,6 @@ pub(super) enum Queued {
     },
     /// Waiting polls may find tasks in this queue.
     Look(QueueKey),
-    Mark,
 }
 
 impl Core {
@@ -180,8 +180,7 @@ impl Office {
     /// Proposes a mark, even while writes are refused: its digests show whether writes may
     /// continue.
     pub(super) fn propose_mark(&self) {
-        // The send fails only after the proposer loop has ended, and then the office ends.
-        drop(self.queue.send(Queued::Mark));
+        self.mark_wanted.notify_one();
     }
 }
 
@@ -192,12 +191,20 @@ pub(super) async fn run(core: &Core, office: &Office, mut queue: mpsc::Unbounded
     let mut entries = FuturesUnordered::new();
     let mut queued = Vec::with_capacity(ENTRY_MUTATIONS);
     let mut gathers_until = Instant::now();
+    let mut brake = Brake::new(core.sizes.mark_bytes);
     loop {
         let free = ENTRY_MUTATIONS - queued.len();
         tokio::select! {
             biased;
             Some((sequences, result)) = entries.next(), if !entries.is_empty() => {
                 settle_entry(core, office, sequences, result);
+            }
+            // A mark passes the queue, because only a mark releases the brake.
+            () = office.mark_wanted.notified(), if entries.len() < ENTRIES_IN_FLIGHT => {
+                match encode_mark() {
+                    Ok(content) => entries.extend(propose_entry(core, office, (Vec::new(), content))),
+                    Err(error) => tracing::error!(%error, "a mark was not proposed"),
+                }
             }
             count = queue.recv_many(&mut queued, free), if free > 0 => {
                 if count == 0 {
@@ -215,22 +222,36 @@ pub(super) async fn run(core: &Core, office: &Office, mut queue: mpsc::Unbounded
         if queued.is_empty() || !is_due || entries.len() >= ENTRIES_IN_FLIGHT {
             continue;
         }
-        for (sequences, content) in build_entries(core, office, queued.drain(..)) {
-            let Some(raft) = core.raft() else { continue };
-            core.telemetry.entries.add(1);
-            if planted(Bug::EffectsBeforeCommit) {
-                core.release_before_commit(office, &content);
-            }
-            let proposed = raft.propose(&content);
-            entries.push(async move {
-                let result = proposed.await;
-                if was_refused(&result) {
-                    sleep(REFUSED_PAUSE).await;
-                }
-                (sequences, result)
-            });
+        if brake.holds(core.store.active_bytes()) {
+            core.telemetry.write_pauses.add(1);
+            gathers_until = Instant::now() + GATHERING_TIME_MAX;
+            continue;
+        }
+        for entry in build_entries(core, office, queued.drain(..)) {
+            entries.extend(propose_entry(core, office, entry));
         }
     }
+}
+
+/// Gives an entry to Raft. The future returns the entry's sequences with the result.
+fn propose_entry(
+    core: &Core,
+    office: &Office,
+    (sequences, content): (Vec<u64>, Vec<u8>),
+) -> Option<impl Future<Output = (Vec<u64>, Result<u64, ProposeError>)> + use<>> {
+    let raft = core.raft()?;
+    core.telemetry.entries.add(1);
+    if planted(Bug::EffectsBeforeCommit) {
+        core.release_before_commit(office, &content);
+    }
+    let proposed = raft.propose(&content);
+    Some(async move {
+        let result = proposed.await;
+        if was_refused(&result) {
+            sleep(REFUSED_PAUSE).await;
+        }
+        (sequences, result)
+    })
 }
 
 /// Returns whether queued items are held back only by the time limit.
@@ -259,13 +280,6 @@ fn build_entries(
         match item {
             Queued::Look(queue) => {
                 looks.insert(queue);
-            }
-            Queued::Mark => {
-                batch.finish(core, office, &mut entries);
-                match encode_mark() {
-                    Ok(content) => entries.push((Vec::new(), content)),
-                    Err(error) => tracing::error!(%error, "a mark was not proposed"),
-                }
             }
             Queued::Mutation {
                 sequence,

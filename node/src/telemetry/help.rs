@@ -175,6 +175,10 @@ const HELP: &[(&str, &str)] = &[
     ("term", "The term of Raft"),
     ("unknown_total", "Proposals whose outcome stayed unknown"),
     ("voters", "Members that vote"),
+    (
+        "write_pauses_total",
+        "Short pauses of writes because the state files were written too slowly",
+    ),
 ];
 
 /// Returns the meaning of a metric.

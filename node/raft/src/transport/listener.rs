@@ -40,6 +40,7 @@ pub struct Listener {
     socket: TcpListener,
     counts: Arc<PortCounts>,
     warned_at: Option<Instant>,
+    accepted: u64,
 }
 
 impl From<TcpListener> for Listener {
@@ -59,6 +60,7 @@ impl Listener {
             socket,
             counts,
             warned_at: None,
+            accepted: 0,
         }
     }
 
@@ -83,7 +85,9 @@ impl Listener {
             let limit = self.counts.limit;
             match accepted {
                 Ok((stream, _)) if self.counts.open.load(Ordering::Relaxed) < limit => {
-                    return Connection::new(stream, self.counts.clone());
+                    self.accepted += 1;
+                    let id = ConnectionId(self.accepted);
+                    return Connection::new(stream, id, self.counts.clone());
                 }
                 Ok((stream, _)) => {
                     self.counts.refused.fetch_add(1, Ordering::Relaxed);
@@ -124,10 +128,15 @@ impl Listener {
     }
 }
 
+/// Tells the connections of a port apart. Each gRPC request has it in its extensions.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
+pub struct ConnectionId(pub u64);
+
 /// An accepted connection. It counts against the limit of its port until it is dropped.
 #[derive(Debug)]
 pub struct Connection {
     stream: TcpStream,
+    id: ConnectionId,
     counts: Arc<PortCounts>,
     period: Pin<Box<Sleep>>,
     /// Whether bytes have arrived in this period.
@@ -135,12 +144,13 @@ pub struct Connection {
 }
 
 impl Connection {
-    fn new(stream: TcpStream, counts: Arc<PortCounts>) -> Connection {
+    fn new(stream: TcpStream, id: ConnectionId, counts: Arc<PortCounts>) -> Connection {
         // Nagle's algorithm would let a second answer wait 40 ms. An error costs only that time.
         stream.set_nodelay(true).ok();
         counts.open.fetch_add(1, Ordering::Relaxed);
         Connection {
             stream,
+            id,
             counts,
             period: Box::pin(sleep(SILENCE_PERIOD)),
             has_received: false,
@@ -159,9 +169,11 @@ impl Drop for Connection {
 }
 
 impl Connected for Connection {
-    type ConnectInfo = ();
+    type ConnectInfo = ConnectionId;
 
-    fn connect_info(&self) {}
+    fn connect_info(&self) -> ConnectionId {
+        self.id
+    }
 }
 
 impl AsyncRead for Connection {

@@ -27,29 +27,30 @@ const ANSWER_BYTES_MAX: usize = 128 * 1024 * 1024;
 /// Why a request's body could not be collected.
 #[derive(Debug)]
 pub(super) enum CollectError {
-    /// The body is over the limit. Holds its announced size, if known.
-    TooLarge(Option<u64>),
+    /// The body is over the limit. Holds its announced size.
+    TooLarge(u64),
+    /// The node has no room for a message of this size.
+    NoRoom,
     /// Bytes follow the first message.
     SeveralMessages,
     /// The caller has disconnected.
     Broken(Status),
 }
 
-/// Collects a request's body: at most one message of the allowed size.
-pub(super) async fn collect(mut body: Body) -> Result<Bytes, CollectError> {
+/// Collects a request's body: at most one message of the allowed size. Asks `admit` for room, once
+/// the size is known.
+pub(super) async fn collect(
+    mut body: Body,
+    admit: impl FnOnce(usize) -> bool,
+) -> Result<Bytes, CollectError> {
     let mut whole = BytesMut::new();
     let mut first = Bytes::new();
-    while let Some(frame) = body.frame().await {
-        let Ok(data) = frame.map_err(CollectError::Broken)?.into_data() else {
-            continue;
-        };
+    let mut admit = Some(admit);
+    while let Some(data) = next_data(&mut body).await? {
         if first.is_empty() && whole.is_empty() {
             first = data;
         } else {
-            if whole.is_empty() {
-                whole.extend_from_slice(&first);
-                first = Bytes::new();
-            }
+            whole.extend_from_slice(&std::mem::take(&mut first));
             whole.extend_from_slice(&data);
         }
         let head = if whole.is_empty() {
@@ -57,31 +58,46 @@ pub(super) async fn collect(mut body: Body) -> Result<Bytes, CollectError> {
         } else {
             &whole[..]
         };
-        let announced = head
-            .get(1..FRAME_HEADER)
-            .and_then(|bytes| bytes.try_into().ok())
-            .map(u32::from_be_bytes);
-        let announced = announced
-            .map(u64::from)
-            .filter(|bytes| *bytes > MESSAGE_BYTES_MAX as u64);
-        if announced.is_some() || head.len() > MESSAGE_BYTES_MAX + FRAME_HEADER {
-            return Err(CollectError::TooLarge(announced));
+        let Some(([_, length @ ..], rest)) = head.split_first_chunk::<FRAME_HEADER>() else {
+            continue;
+        };
+        let (announced, received) = (u32::from_be_bytes(*length) as usize, rest.len());
+        if announced > MESSAGE_BYTES_MAX {
+            return Err(CollectError::TooLarge(announced as u64));
+        }
+        // tonic would decode all messages, but the checks of a request see only a single one.
+        if received > announced {
+            return Err(CollectError::SeveralMessages);
+        }
+        if let Some(admit) = admit.take() {
+            if !admit(announced) {
+                return discard(body, announced - received).await;
+            }
+            if received < announced {
+                whole.reserve(FRAME_HEADER + announced - whole.len());
+            }
         }
     }
-    let request = if whole.is_empty() {
+    Ok(if whole.is_empty() {
         first
     } else {
         whole.freeze()
-    };
-    match request.split_first_chunk::<FRAME_HEADER>() {
-        // tonic would decode all messages, but the checks of a request see only a single one.
-        Some(([_, length @ ..], rest))
-            if rest.len() as u64 > u64::from(u32::from_be_bytes(*length)) =>
-        {
-            Err(CollectError::SeveralMessages)
-        }
-        Some(_) | None => Ok(request),
+    })
+}
+
+async fn next_data(body: &mut Body) -> Result<Option<Bytes>, CollectError> {
+    let frame = body.frame().await.transpose();
+    let frame = frame.map_err(CollectError::Broken)?;
+    Ok(frame.map(|frame| frame.into_data().unwrap_or_default()))
+}
+
+/// Reads the rest of a refused request. Many resets of streams would end the whole connection.
+async fn discard(mut body: Body, mut rest: usize) -> Result<Bytes, CollectError> {
+    while let Some(data) = next_data(&mut body).await? {
+        let left = rest.checked_sub(data.len());
+        rest = left.ok_or(CollectError::SeveralMessages)?;
     }
+    Err(CollectError::NoRoom)
 }
 
 /// Decompresses a request once, for all code that reads it. A request that cannot be decompressed
@@ -177,6 +193,22 @@ impl WholeAnswer {
     /// Returns whether there is no message, or an empty one.
     pub(super) fn is_empty(&self) -> bool {
         self.data.len() <= FRAME_HEADER
+    }
+
+    pub(super) fn len(&self) -> usize {
+        self.data.len()
+    }
+
+    /// Keeps `held` until the connection has written the last byte of the answer.
+    pub(super) fn holding(self, held: impl Send + 'static) -> Self {
+        struct Owner<T>(Bytes, T);
+        impl<T> AsRef<[u8]> for Owner<T> {
+            fn as_ref(&self) -> &[u8] {
+                &self.0
+            }
+        }
+        let data = Bytes::from_owner(Owner(self.data, held));
+        Self { data, ..self }
     }
 
     pub(super) fn into_body(self) -> Body {
@@ -293,7 +325,7 @@ mod tests {
     #[tokio::test]
     async fn a_second_message_is_refused() {
         let two = [request(PLAIN, b"one"), request(PLAIN, b"")].concat();
-        let collected = collect(full(two.into())).await;
+        let collected = collect(full(two.into()), |_| true).await;
         assert!(matches!(collected, Err(CollectError::SeveralMessages)));
     }
 

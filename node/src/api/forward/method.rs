@@ -83,6 +83,11 @@ impl<'path> Method<'path> {
         }
     }
 
+    /// Returns whether a worker reports on its task with this call.
+    pub(super) fn is_report(self) -> bool {
+        self.name().starts_with("Respond") || self.name().starts_with("RecordActivity")
+    }
+
     pub(super) fn is_shutdown_worker(self) -> bool {
         match self {
             Self::Local => false,

@@ -7,6 +7,8 @@
 
 #[path = "seam/marks.rs"]
 mod marks;
+#[path = "seam/retention.rs"]
+mod retention;
 #[path = "seam/safety.rs"]
 mod safety;
 #[path = "seam/worker.rs"]

@@ -127,7 +127,8 @@ async fn slow_rebuild(seed: u64, trace: Trace) {
     };
     let cluster = Cluster::start_sized(seed, 3, sizes, &trace).await.unwrap();
     let client = Client::new(cluster.nodes().clone(), &trace);
-    client.start("first", "order").await;
+    client.work();
+    client.start("order", "order").await;
     sleep(Duration::from_secs(1)).await;
     let wrong = cluster.leader(None).await % 3 + 1;
     for other in (1..=3).filter(|other| *other != wrong) {

@@ -17,7 +17,9 @@ use steadfast_proto::temporal::command::v1::{
     Command, CompleteWorkflowExecutionCommandAttributes, ScheduleActivityTaskCommandAttributes,
     StartTimerCommandAttributes,
 };
-use steadfast_proto::temporal::common::v1::{ActivityType, WorkflowExecution, WorkflowType};
+use steadfast_proto::temporal::common::v1::{
+    ActivityType, Payload, Payloads, WorkflowExecution, WorkflowType,
+};
 use steadfast_proto::temporal::enums::v1::{CommandType, EventType, TaskQueueKind};
 use steadfast_proto::temporal::history::v1::History;
 use steadfast_proto::temporal::taskqueue::v1::TaskQueue;
@@ -114,6 +116,31 @@ impl Client {
     }
 
     pub(crate) async fn start(&self, workflow_id: &str, workflow_type: &str) {
+        self.start_with(workflow_id, workflow_type, None).await;
+    }
+
+    pub(crate) async fn start_and_terminate(&self, workflow_id: &str, data: bytes::Bytes) {
+        let payload = Payload {
+            data,
+            ..Payload::default()
+        };
+        let input = Payloads {
+            payloads: vec![payload],
+        };
+        self.start_with(workflow_id, "any", Some(input)).await;
+        let request = wire::TerminateWorkflowExecutionRequest {
+            namespace: "default".into(),
+            workflow_execution: Some(WorkflowExecution {
+                workflow_id: workflow_id.into(),
+                run_id: String::new(),
+            }),
+            ..Default::default()
+        };
+        let mutation = Mutation::TerminateWorkflowExecution(request.into());
+        self.propose(Class::Drains, mutation).await.unwrap();
+    }
+
+    async fn start_with(&self, workflow_id: &str, workflow_type: &str, input: Option<Payloads>) {
         let request = wire::StartWorkflowExecutionRequest {
             namespace: "default".into(),
             workflow_id: workflow_id.into(),
@@ -121,6 +148,7 @@ impl Client {
                 name: workflow_type.into(),
             }),
             task_queue: queue(),
+            input,
             request_id: format!("start {workflow_id}"),
             identity: "client".into(),
             ..Default::default()

@@ -1,6 +1,7 @@
 //! Measures the build for packages: three nodes on this machine, synced to its disk.
 
 mod against;
+mod choice;
 mod cluster;
 mod endurance;
 mod failover;
@@ -11,15 +12,8 @@ mod schedules;
 mod sdk;
 mod strace;
 
-pub(crate) use against::run as run_against;
+pub(crate) use choice::{BenchArgs, run};
 pub(crate) use cluster::Cluster;
-pub(crate) use endurance::run as run_endurance;
-pub(crate) use failover::run as run_failover;
-pub(crate) use growth::{GrowthArgs, run as run_growth};
-pub(crate) use lists::run as run_lists;
-pub(crate) use schedules::run as run_schedules;
-pub(crate) use sdk::run as run_sdk;
-pub(crate) use strace::run as run_strace;
 
 use crate::{document, say};
 use serde_json::Value;
@@ -124,7 +118,7 @@ const SIGNALS: Row = Row {
 };
 
 /// Builds, measures, and writes the table.
-pub(crate) fn run(quick: bool) -> Result<(), String> {
+fn run_rows(quick: bool) -> Result<(), String> {
     let divisor = if quick { 10 } else { 1 };
     cluster::build()?;
     let cluster = Cluster::start()?;

@@ -53,45 +53,7 @@ enum Command {
     /// Format the code and apply clippy's suggestions
     Fix,
     /// Measure the build for packages on three nodes, and write docs/performance.md
-    Bench {
-        /// Run fewer workflows, and write nothing
-        #[arg(long)]
-        quick: bool,
-        /// Only count syncs with strace, and compare them with the metric
-        #[arg(long, conflicts_with = "quick")]
-        strace: bool,
-        /// Only run very many workflows; memory must stay flat, and a node may write at most three
-        /// records to sled per workflow
-        #[arg(long, conflicts_with_all = ["quick", "strace"])]
-        endurance: bool,
-        /// Only kill the leader under load, and measure the time to the next write
-        #[arg(long, conflicts_with_all = ["quick", "strace", "endurance"])]
-        failover: bool,
-        /// Only create very many schedules, and measure how fast a thousand of them act at once
-        #[arg(long, conflicts_with_all = ["quick", "strace", "endurance", "failover"])]
-        schedules: bool,
-        /// Only run three million workflows, and measure lists and CPU beside them
-        #[arg(long, conflicts_with_all = ["quick", "strace", "endurance", "failover", "schedules"])]
-        lists: bool,
-        /// Only compare the Rust SDK's worker with the official Python SDK's
-        #[arg(long, conflicts_with_all = ["quick", "strace", "endurance", "failover"])]
-        sdk: bool,
-        /// Only compare the speed with that of another program, such as the one of the last release
-        #[arg(long, value_name = "PROGRAM", conflicts_with_all = ["quick", "strace", "endurance", "failover", "sdk"])]
-        against: Option<PathBuf>,
-        #[command(flatten)]
-        growth: bench::GrowthArgs,
-        /// Number of nodes for --growth (3) or --lists (1)
-        #[arg(long, value_parser = clap::value_parser!(u32).range(1..))]
-        nodes: Option<u32>,
-        /// Number of kills for --failover
-        #[arg(long, default_value_t = 100, requires = "failover")]
-        kills: u32,
-        /// Number of workflows for --strace (2,000), --endurance (500,000), --growth (20,000) or
-        /// --lists (3,000,000)
-        #[arg(long)]
-        workflows: Option<u64>,
-    },
+    Bench(bench::BenchArgs),
     /// Disable the line that avoids each Raft pitfall, in a copy, and require that its test fails
     Pitfalls {
         /// Check only these pitfalls
@@ -160,44 +122,7 @@ fn main() -> ExitCode {
             Err(why) => Err(why),
         },
         Command::ModelCheck(args) => steps::model_check(args),
-        Command::Bench {
-            strace: true,
-            workflows,
-            ..
-        } => bench::run_strace(workflows.unwrap_or(2_000)),
-        Command::Bench {
-            endurance: true,
-            workflows,
-            ..
-        } => bench::run_endurance(workflows.unwrap_or(500_000)),
-        Command::Bench {
-            failover: true,
-            kills,
-            ..
-        } => bench::run_failover(kills),
-        Command::Bench {
-            growth,
-            nodes,
-            workflows,
-            ..
-        } if growth.is_chosen => {
-            bench::run_growth(&growth, nodes.unwrap_or(3), workflows.unwrap_or(20_000))
-        }
-        Command::Bench {
-            lists: true,
-            nodes,
-            workflows,
-            ..
-        } => bench::run_lists(nodes.unwrap_or(1), workflows),
-        Command::Bench {
-            schedules: true, ..
-        } => bench::run_schedules(),
-        Command::Bench { sdk: true, .. } => bench::run_sdk(),
-        Command::Bench {
-            against: Some(other),
-            ..
-        } => bench::run_against(&other),
-        Command::Bench { quick, .. } => bench::run(quick),
+        Command::Bench(args) => bench::run(&args),
         Command::Pitfalls { numbers } => pitfalls::run(&numbers),
         Command::Plant(args) => plant::run(&args),
         Command::Sim(arguments) => simulation::run(arguments),

@@ -1,0 +1,61 @@
+//! The options of `cargo xtask bench`, which choose one measurement.
+
+use super::{against, endurance, failover, growth, lists, schedules, sdk, strace};
+use std::path::PathBuf;
+
+#[derive(Debug, clap::Args)]
+pub(crate) struct BenchArgs {
+    /// Run fewer workflows, and write nothing
+    #[arg(long)]
+    quick: bool,
+    /// Only count syncs with strace, and compare them with the metric
+    #[arg(long, conflicts_with = "quick")]
+    strace: bool,
+    /// Only run very many workflows; memory must stay flat, and a node may write at most three
+    /// records to sled per workflow
+    #[arg(long, conflicts_with_all = ["quick", "strace"])]
+    endurance: bool,
+    /// Only kill the leader under load, and measure the time to the next write
+    #[arg(long, conflicts_with_all = ["quick", "strace", "endurance"])]
+    failover: bool,
+    /// Only create very many schedules, and measure how fast a thousand of them act at once
+    #[arg(long, conflicts_with_all = ["quick", "strace", "endurance", "failover"])]
+    schedules: bool,
+    /// Only run three million workflows, and measure lists and CPU beside them
+    #[arg(long, conflicts_with_all = ["quick", "strace", "endurance", "failover", "schedules"])]
+    lists: bool,
+    /// Only compare the Rust SDK's worker with the official Python SDK's
+    #[arg(long, conflicts_with_all = ["quick", "strace", "endurance", "failover"])]
+    sdk: bool,
+    /// Only compare the speed with that of another program, such as the one of the last release
+    #[arg(long, value_name = "PROGRAM", conflicts_with_all = ["quick", "strace", "endurance", "failover", "sdk"])]
+    against: Option<PathBuf>,
+    #[command(flatten)]
+    growth: growth::GrowthArgs,
+    /// Number of nodes for --growth (3) or --lists (1)
+    #[arg(long, value_parser = clap::value_parser!(u32).range(1..))]
+    nodes: Option<u32>,
+    /// Number of kills for --failover
+    #[arg(long, default_value_t = 100, requires = "failover")]
+    kills: u32,
+    /// Number of workflows for --strace (2,000), --endurance (500,000), --growth (20,000) or
+    /// --lists (3,000,000)
+    #[arg(long)]
+    workflows: Option<u64>,
+}
+
+pub(crate) fn run(args: &BenchArgs) -> Result<(), String> {
+    let workflows = |default| args.workflows.unwrap_or(default);
+    let nodes = |default| args.nodes.unwrap_or(default);
+    match &args.against {
+        _ if args.strace => strace::run(workflows(2_000)),
+        _ if args.endurance => endurance::run(workflows(500_000)),
+        _ if args.failover => failover::run(args.kills),
+        _ if args.growth.is_chosen => growth::run(&args.growth, nodes(3), workflows(20_000)),
+        _ if args.lists => lists::run(nodes(1), args.workflows),
+        _ if args.schedules => schedules::run(),
+        _ if args.sdk => sdk::run(),
+        Some(other) => against::run(other),
+        None => super::run_rows(args.quick),
+    }
+}

@@ -173,7 +173,7 @@ where
         // Also for a forwarded call, because the other node may run an older program.
         self.api.check_size(method.name(), message(&body))?;
         let body = cut_failures(method.name(), body);
-        if method.is_read() {
+        if method.is_read() && !method.waits_for_worker() {
             return self.read(method, parts, body, arrived, deadline).await;
         }
         if forwarded || !method.is_poll() {

@@ -71,9 +71,7 @@ pub(super) async fn purge_log(core: &Core) {
     let mut durable = core.store.durable();
     loop {
         let position = durable.borrow_and_update().position;
-        // A rebuild applies the log again, and the copy of a large state outlasts many marks.
-        let awaits_rebuild = core.in_minority() && !core.disk_low.load(Ordering::Relaxed);
-        if let Some(position) = position.filter(|_| !awaits_rebuild)
+        if let Some(position) = position.filter(|_| !keeps_log(core))
             && let Err(error) = raft.snapshot_durable(position.index).await
         {
             tracing::debug!(%error, "the log is not purged");
@@ -81,6 +79,16 @@ pub(super) async fn purge_log(core: &Core) {
         if durable.changed().await.is_err() {
             return;
         }
+    }
+}
+
+/// A rebuild applies the log again, and the copy of a large state outlasts many marks. So a node in
+/// the minority keeps its log, as long as that leaves the disk room for the copy.
+fn keeps_log(core: &Core) -> bool {
+    core.in_minority() && {
+        let log_bytes = core.raft().map_or(0, |raft| raft.log_bytes_after(0));
+        let room = core.store.space();
+        room.is_ok_and(|room| !room.low && log_bytes < room.space.free / 2)
     }
 }
 

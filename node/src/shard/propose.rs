@@ -192,6 +192,7 @@ pub(super) async fn run(core: &Core, office: &Office, mut queue: mpsc::Unbounded
     let mut queued = Vec::with_capacity(ENTRY_MUTATIONS);
     let mut gathers_until = Instant::now();
     let mut brake = Brake::new(core.sizes.mark_bytes);
+    let mut wants_mark = false;
     loop {
         let free = ENTRY_MUTATIONS - queued.len();
         tokio::select! {
@@ -199,13 +200,7 @@ pub(super) async fn run(core: &Core, office: &Office, mut queue: mpsc::Unbounded
             Some((sequences, result)) = entries.next(), if !entries.is_empty() => {
                 settle_entry(core, office, sequences, result);
             }
-            // A mark passes the queue, because only a mark releases the brake.
-            () = office.mark_wanted.notified(), if entries.len() < ENTRIES_IN_FLIGHT => {
-                match encode_mark() {
-                    Ok(content) => entries.extend(propose_entry(core, office, (Vec::new(), content))),
-                    Err(error) => tracing::error!(%error, "a mark was not proposed"),
-                }
-            }
+            () = office.mark_wanted.notified() => wants_mark = true,
             count = queue.recv_many(&mut queued, free), if free > 0 => {
                 if count == 0 {
                     return;
@@ -215,6 +210,14 @@ pub(super) async fn run(core: &Core, office: &Office, mut queue: mpsc::Unbounded
                 }
             }
             () = sleep_until(gathers_until), if is_gathering(&entries, &queued) => {}
+        }
+        // A mark goes before the queue, because only a mark releases the brake.
+        if wants_mark && entries.len() < ENTRIES_IN_FLIGHT {
+            wants_mark = false;
+            match encode_mark() {
+                Ok(content) => entries.extend(propose_entry(core, office, (Vec::new(), content))),
+                Err(error) => tracing::error!(%error, "a mark was not proposed"),
+            }
         }
         let is_due = entries.is_empty()
             || queued.len() >= GATHERED_ITEMS_MIN

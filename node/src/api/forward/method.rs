@@ -88,6 +88,16 @@ impl<'path> Method<'path> {
         self.name().starts_with("Respond") || self.name().starts_with("RecordActivity")
     }
 
+    /// Returns whether the call waits until a worker has handled its request.
+    pub(super) fn waits_for_worker(self) -> bool {
+        let calls = [
+            "QueryWorkflow",
+            "UpdateWorkflowExecution",
+            "ExecuteMultiOperation",
+        ];
+        calls.contains(&self.name())
+    }
+
     pub(super) fn is_shutdown_worker(self) -> bool {
         match self {
             Self::Local => false,

@@ -31,6 +31,8 @@ const CONNECTION_DIVISOR: usize = 4;
 pub(super) struct Room {
     sizes: Sizes,
     requests: Admission,
+    /// Requests that wait for workers have room of their own, because a worker may be down.
+    waiting: Admission,
     /// A permit stands for a KiB, here and for each connection.
     answers: Arc<Semaphore>,
     connections: Mutex<BTreeMap<ConnectionId, Weak<Semaphore>>>,
@@ -44,6 +46,7 @@ impl Room {
         Self {
             sizes: *sizes,
             requests: Admission::new(sizes.request_bytes(), usize::MAX),
+            waiting: Admission::new(sizes.request_bytes(), usize::MAX),
             answers: Arc::new(Semaphore::new(sizes.answer_bytes() >> 10)),
             connections: Mutex::default(),
         }
@@ -56,15 +59,16 @@ impl Room {
         headers: &HeaderMap,
         body: Body,
     ) -> Result<(Bytes, Option<Admitted>), Status> {
-        let class = match method.is_report() {
-            true => Class::Drains,
-            false => Class::Fills,
+        let (admission, class) = match (method.waits_for_worker(), method.is_report()) {
+            (true, _) => (&self.waiting, Class::Drains),
+            (false, true) => (&self.requests, Class::Drains),
+            (false, false) => (&self.requests, Class::Fills),
         };
         let mut admitted = None;
         let mut admit = |bytes| {
             admitted = None;
             if bytes > SMALL_BYTES {
-                admitted = self.requests.enter(class, bytes);
+                admitted = admission.enter(class, bytes);
             }
             bytes <= SMALL_BYTES || admitted.is_some()
         };
@@ -165,7 +169,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn one_large_request_too_many_is_refused_but_small_ones_and_reports_pass() {
+    async fn one_large_request_too_many_is_refused_but_other_kinds_pass() {
         let room = Room::new(&Sizes::default());
         let mut admitted = Vec::new();
         for _ in 0..96 {
@@ -176,6 +180,7 @@ mod tests {
         assert!(refused.message().contains("--memory-mib"), "{refused}");
         receive(&room, "Start", SMALL_BYTES).await.unwrap();
         receive(&room, "RespondSomething", 4 * MIB).await.unwrap();
+        receive(&room, "QueryWorkflow", MIB).await.unwrap();
         admitted.pop();
         receive(&room, "Start", MIB).await.unwrap();
     }

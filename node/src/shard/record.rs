@@ -13,6 +13,9 @@ const VALUE_BYTES: u64 = MAX_VALUE_BYTES as u64 - 1;
 // The storage can hold all that the engine writes.
 const _: () = assert!(RECORD_BYTES_MAX <= VALUE_BYTES && KEY_BYTES_MAX <= state::MAX_KEY_BYTES);
 
+/// The memory of even the smallest record: the enum, two `Arc`s, and the allocation of its key.
+const SHARED_BYTES: usize = size_of::<Record>() + 192;
+
 /// A record of the state. Views share it through the `Arc`.
 #[derive(Debug, Clone)]
 pub struct StateRecord(Arc<Record>);
@@ -38,7 +41,7 @@ impl state::Record for StateRecord {
     }
 
     fn weight(&self) -> usize {
-        match &*self.0 {
+        let own = match &*self.0 {
             Record::HistoryBatch(batch) => 256 + batch.events.len(),
             Record::BufferedEvent(event) => 256 + event.event.len(),
             Record::Run(_) => 2_048,
@@ -79,8 +82,9 @@ impl state::Record for StateRecord {
             | Record::ClosedQueue(_)
             | Record::Quarantine(_)
             | Record::IndexProgress(_) => 256,
-            Record::Posting | Record::ExecutionCount(_) => 64,
-        }
+            Record::Posting | Record::ExecutionCount(_) => 0,
+        };
+        SHARED_BYTES + own
     }
 
     fn resident_keys() -> Range<&'static [u8]> {

@@ -76,6 +76,9 @@ pub struct BenchArgs {
     #[arg(long, env = "STEADFAST_OPEN", default_value_t = 50_000,
           value_parser = clap::value_parser!(u32).range(1..))]
     pub open: u32,
+    /// Take the --executions of an earlier run, if the namespace has them
+    #[arg(long, env = "STEADFAST_REUSE")]
+    pub reuse: bool,
     /// Start and terminate this many workflows instead. Their inputs compress to half
     #[arg(long, env = "STEADFAST_TERMINATED", default_value_t = 0)]
     pub terminated: u64,
@@ -182,7 +185,7 @@ async fn bench(args: BenchArgs) -> Result<(), Failure> {
         return say_schedules(&report, args.output);
     }
     if args.executions > 0 {
-        let report = lists::run(&client, args.executions, args.open, dev.as_ref()).await?;
+        let report = lists::run(&client, &args, dev.as_ref()).await?;
         return say_lists(&report, args.output);
     }
     let driver = Arc::new(Driver::new(client, &args));

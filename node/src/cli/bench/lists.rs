@@ -1,6 +1,6 @@
 //! `steadfast bench --executions`: measures the first page of filtered lists of very many executions.
 
-use super::usage;
+use super::{BenchArgs, usage};
 use crate::cli::Failure;
 use crate::cli::dev::file::DevFile;
 use futures::StreamExt;
@@ -11,6 +11,7 @@ use steadfast_engine::read::visibility::keyword_payload;
 use steadfast_proto::temporal::common::v1::{SearchAttributes, WorkflowType};
 use steadfast_proto::temporal::enums::v1::WorkflowIdConflictPolicy;
 use steadfast_proto::temporal::taskqueue::v1::TaskQueue;
+use steadfast_proto::temporal::workflow::v1::WorkflowExecutionInfo;
 use steadfast_proto::temporal::workflowservice::v1 as wire;
 use steadfast_sdk::RawClient;
 use steadfast_sdk::client::command::seconds;
@@ -21,6 +22,9 @@ const AT_ONCE: usize = 128;
 const CALL_LIMIT: Duration = Duration::from_secs(60);
 /// One of so many executions has the rare type, and one has the rare status.
 const RARE: u32 = 10_000;
+const RARE_QUERY: &str = "WorkflowType = 'Rare'";
+/// One page holds all executions of the rare type.
+const RARE_PAGE: i32 = 1_000;
 const CUSTOMER: &str = "BenchCustomer";
 const PAGE: i32 = 100;
 const TRIES: usize = 20;
@@ -47,31 +51,92 @@ pub struct ListTime {
     pub max_ms: f64,
 }
 
-/// Starts the executions, and measures lists of them. A start ends the last execution of the same
-/// id, so `ids` is also the number of open executions.
-pub(super) async fn run(
-    client: &RawClient,
-    executions: u32,
-    ids: u32,
-    dev: Option<&DevFile>,
-) -> Result<ListReport, Failure> {
+/// The executions of one run of the benchmark.
+struct Filled {
+    /// Each workflow id is this, a hyphen and a number.
+    prefix: String,
+    begun: SystemTime,
+    took: Duration,
+}
+
+/// Starts the executions. A start ends the last execution of the same id, so the number of ids is
+/// also the number of open executions.
+async fn fill(client: &RawClient, args: &BenchArgs) -> Result<Filled, Failure> {
     let prefix = Uuid::new_v4().simple().to_string();
-    let begun = (Instant::now(), SystemTime::now());
-    let calls = (0..executions).map(|number| start(client, &prefix, number, ids));
+    let (clock, begun) = (Instant::now(), SystemTime::now());
+    let calls = (0..args.executions).map(|number| start(client, &prefix, number, args.open));
     let mut calls = stream::iter(calls).buffer_unordered(AT_ONCE);
     while let Some(started) = calls.next().await {
         started?;
     }
-    let took = begun.0.elapsed();
+    drop(calls);
+    let took = clock.elapsed();
+    Ok(Filled {
+        prefix,
+        begun,
+        took,
+    })
+}
+
+/// Finds the executions of an earlier run by those of the rare type, which are spread over all.
+async fn find(client: &RawClient, executions: u32) -> Result<Option<Filled>, Failure> {
+    let rare = page(client, RARE_QUERY.to_owned(), RARE_PAGE).await?;
+    let times = rare
+        .iter()
+        .filter_map(|rare| SystemTime::try_from(rare.start_time?).ok());
+    let id = rare.first().and_then(|rare| rare.execution.as_ref());
+    let prefix = id.and_then(|id| id.workflow_id.rsplit_once('-'));
+    let (Some((prefix, _)), Some(begun), Some(ended)) = (prefix, times.clone().min(), times.max())
+    else {
+        return Ok(None);
+    };
+    let (found, wanted) = (rare.len(), (executions - 1).div_ceil(RARE) as usize);
+    if found != wanted {
+        return Err(Failure::failed(format!(
+            "--reuse found about {} executions instead of {executions}; begin with an empty cluster",
+            found * RARE as usize
+        )));
+    }
+    let (prefix, took) = (
+        prefix.to_owned(),
+        ended.duration_since(begun).unwrap_or_default(),
+    );
+    Ok(Some(Filled {
+        prefix,
+        begun,
+        took,
+    }))
+}
+
+/// Starts the executions, and measures lists of them once the nodes have merged their files.
+pub(super) async fn run(
+    client: &RawClient,
+    args: &BenchArgs,
+    dev: Option<&DevFile>,
+) -> Result<ListReport, Failure> {
+    let executions = args.executions;
+    let earlier = match args.reuse {
+        true => find(client, executions).await?,
+        false => None,
+    };
+    let Filled {
+        prefix,
+        begun,
+        took,
+    } = match earlier {
+        Some(earlier) => earlier,
+        None => fill(client, args).await?,
+    };
+    usage::wait_until_idle(dev).await;
     let middle = |share: u32| {
-        let at = begun.1 + took * share / 1_000;
+        let at = begun + took * share / 1_000;
         prost_types::Timestamp::from(at).to_string()
     };
     let (from, to) = (middle(500), middle(501));
     let queries = [
         format!("WorkflowId = '{prefix}-7'"),
         "WorkflowType = 'Type 3'".to_owned(),
-        "WorkflowType = 'Rare'".to_owned(),
+        RARE_QUERY.to_owned(),
         "ExecutionStatus = 'Running'".to_owned(),
         "ExecutionStatus = 'Terminated'".to_owned(),
         "ExecutionStatus = 'TimedOut'".to_owned(),
@@ -155,9 +220,17 @@ async fn measure<F: Future<Output = Result<usize, Failure>>>(
 }
 
 async fn list(client: RawClient, query: String) -> Result<usize, Failure> {
+    Ok(page(&client, query, PAGE).await?.len())
+}
+
+async fn page(
+    client: &RawClient,
+    query: String,
+    page_size: i32,
+) -> Result<Vec<WorkflowExecutionInfo>, Failure> {
     let request = wire::ListWorkflowExecutionsRequest {
         namespace: client.namespace().to_owned(),
-        page_size: PAGE,
+        page_size,
         query,
         ..Default::default()
     };
@@ -165,7 +238,7 @@ async fn list(client: RawClient, query: String) -> Result<usize, Failure> {
         let request = request.clone();
         async move { service.list_workflow_executions(request).await }
     });
-    Ok(listed.await.map_err(Failure::failed)?.executions.len())
+    Ok(listed.await.map_err(Failure::failed)?.executions)
 }
 
 async fn count(client: RawClient, query: String) -> Result<usize, Failure> {

@@ -35,6 +35,30 @@ pub(super) fn rss_mib(dev: Option<&DevFile>) -> Vec<u64> {
         .collect()
 }
 
+/// Waits until no node is busy, such as with merges after a load, but at most ten minutes.
+pub(super) async fn wait_until_idle(dev: Option<&DevFile>) {
+    const PERIOD: Duration = Duration::from_secs(2);
+    const PERIODS_MAX: usize = 300;
+    /// A twentieth of a core.
+    const IDLE_MS_MAX: f64 = 100.0;
+    let Some(dev) = dev else { return };
+    for _ in 0..PERIODS_MAX {
+        let cpu_ms = |pid| Usage::of(pid).cpu_ms;
+        let before: Vec<_> = dev
+            .nodes
+            .iter()
+            .map(|node| (node.pid, cpu_ms(node.pid)))
+            .collect();
+        tokio::time::sleep(PERIOD).await;
+        if before
+            .iter()
+            .all(|(pid, before)| cpu_ms(*pid) - before <= IDLE_MS_MAX)
+        {
+            return;
+        }
+    }
+}
+
 fn cpu_ticks(stat: &str) -> f64 {
     // The name in parentheses may hold spaces; user and system time are fields 14 and 15.
     let Some((_, fields)) = stat.rsplit_once(')') else {

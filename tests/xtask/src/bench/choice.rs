@@ -35,6 +35,9 @@ pub(crate) struct BenchArgs {
     /// Number of nodes for --growth (3) or --lists (1)
     #[arg(long, value_parser = clap::value_parser!(u32).range(1..))]
     nodes: Option<u32>,
+    /// Keep the filled cluster of --lists in this folder, and use it again if it is there
+    #[arg(long, value_name = "DIR", requires = "lists")]
+    keep: Option<PathBuf>,
     /// Number of kills for --failover
     #[arg(long, default_value_t = 100, requires = "failover")]
     kills: u32,
@@ -52,7 +55,7 @@ pub(crate) fn run(args: &BenchArgs) -> Result<(), String> {
         _ if args.endurance => endurance::run(workflows(500_000)),
         _ if args.failover => failover::run(args.kills),
         _ if args.growth.is_chosen => growth::run(&args.growth, nodes(3), workflows(20_000)),
-        _ if args.lists => lists::run(nodes(1), args.workflows),
+        _ if args.lists => lists::run(nodes(1), args.workflows, args.keep.as_deref()),
         _ if args.schedules => schedules::run(),
         _ if args.sdk => sdk::run(),
         Some(other) => against::run(other),

@@ -42,6 +42,8 @@ pub(crate) struct Cluster {
     dir: PathBuf,
     dev: Process,
     file: Value,
+    /// Whether the data stays after the cluster has stopped.
+    is_kept: bool,
 }
 
 impl Cluster {
@@ -69,6 +71,18 @@ impl Cluster {
         if dir.exists() {
             std::fs::remove_dir_all(&dir).map_err(|error| format!("{}: {error}", dir.display()))?;
         }
+        Self::on_data(program, dir, options, false)
+    }
+
+    /// Starts a cluster on the data that the folder has, if any.
+    pub(super) fn on_data(
+        program: PathBuf,
+        dir: PathBuf,
+        options: &[&str],
+        is_kept: bool,
+    ) -> Result<Cluster, String> {
+        // The file of an earlier run would name processes that have ended.
+        std::fs::remove_file(dir.join("dev.json")).ok();
         let mut command = Command::new(&program);
         dev(&mut command, &dir, 0)
             .args(options)
@@ -85,6 +99,7 @@ impl Cluster {
             dir,
             dev,
             file,
+            is_kept,
         })
     }
 
@@ -177,6 +192,8 @@ impl Drop for Cluster {
     fn drop(&mut self) {
         // The process may have ended by itself.
         self.dev.stop(STOP_LIMIT).ok();
-        std::fs::remove_dir_all(&self.dir).ok();
+        if !self.is_kept {
+            std::fs::remove_dir_all(&self.dir).ok();
+        }
     }
 }

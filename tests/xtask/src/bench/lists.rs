@@ -5,6 +5,7 @@ use super::To;
 use super::cluster::{self, Cluster};
 use crate::{document, say, target_dir};
 use serde_json::Value;
+use std::path::Path;
 use std::time::Duration;
 use steadfast_test_nodes::cpu_ms;
 
@@ -16,10 +17,10 @@ const P50_MS_MAX: f64 = 10.0;
 const CPU_FACTOR_MAX: f64 = 1.2;
 const TURNS: usize = 5;
 const TURN_WORKFLOWS: u32 = 20_000;
-/// Before the first and after the last turn, the nodes get this time to write their files.
+/// After the last turn, the nodes get this time to write their files.
 const SETTLE: Duration = Duration::from_secs(35);
 
-pub(crate) fn run(nodes: u32, executions: Option<u64>) -> Result<(), String> {
+pub(crate) fn run(nodes: u32, executions: Option<u64>, keep: Option<&Path>) -> Result<(), String> {
     cluster::build()?;
     let (count, nodes) = (executions.unwrap_or(EXECUTIONS), nodes.to_string());
     let options = [
@@ -28,9 +29,15 @@ pub(crate) fn run(nodes: u32, executions: Option<u64>) -> Result<(), String> {
         "--search-attribute",
         "BenchCustomer=Keyword",
     ];
-    let full = Cluster::start_with(&options)?;
+    let full = match keep {
+        Some(dir) => Cluster::on_data(cluster::program(), dir.to_owned(), &options, true)?,
+        None => Cluster::start_with(&options)?,
+    };
     let (all, open) = (count.to_string(), count.div_ceil(3).to_string());
-    let report = full.measure(To::Leader, &["--executions", &all, "--open", &open])?;
+    let report = full.measure(
+        To::Leader,
+        &["--executions", &all, "--open", &open, "--reuse"],
+    )?;
     let memory = report["rss_mib"].as_array().into_iter().flatten();
     let memory: Vec<String> = memory.map(ToString::to_string).collect();
     let mut text = format!(
@@ -58,18 +65,21 @@ pub(crate) fn run(nodes: u32, executions: Option<u64>) -> Result<(), String> {
     if executions.is_none() {
         document::replace(super::DOCUMENT, "bench --lists", &(text + &cpu))?;
     }
-    let is_slow = |list: &&Value| list["p50_ms"].as_f64().is_none_or(|p50| p50 > P50_MS_MAX);
-    let mut missed: Vec<String> = measured("lists")
-        .filter(is_slow)
-        .map(|list| format!("{} takes more than {P50_MS_MAX} ms", list["query"]))
-        .collect();
-    if factor > CPU_FACTOR_MAX {
-        missed.push(format!("the ratio of the CPU is above {CPU_FACTOR_MAX}"));
-    }
+    let missed = missed(&report["lists"], factor);
     match missed.is_empty() {
         true => Ok(()),
         false => Err(missed.join("; ")),
     }
+}
+
+/// Returns the limits that the lists and the ratio of the CPU break.
+fn missed(lists: &Value, factor: f64) -> Vec<String> {
+    let is_slow = |list: &&Value| list["p50_ms"].as_f64().is_none_or(|p50| p50 > P50_MS_MAX);
+    let slow = lists.as_array().into_iter().flatten().filter(is_slow);
+    let slow = slow.map(|list| format!("{} takes more than {P50_MS_MAX} ms", list["query"]));
+    let costly = format!("the ratio of the CPU is above {CPU_FACTOR_MAX}");
+    slow.chain((factor > CPU_FACTOR_MAX).then_some(costly))
+        .collect()
 }
 
 /// Runs the same load on both clusters in turns. Returns the CPU milliseconds of each for a
@@ -77,8 +87,6 @@ pub(crate) fn run(nodes: u32, executions: Option<u64>) -> Result<(), String> {
 fn cpu_of_a_workflow(clusters: [&Cluster; 2]) -> Result<[f64; 2], String> {
     let workflows = TURN_WORKFLOWS.to_string();
     let load = ["--warmup", "0", "--workflows", &workflows];
-    // Merges of the files that filled the cluster do not belong to the further workflows.
-    std::thread::sleep(SETTLE);
     let before = [cpu_of(clusters[0])?, cpu_of(clusters[1])?];
     for turn in 0..TURNS {
         for index in [turn % 2, (turn + 1) % 2] {

@@ -55,7 +55,7 @@ pub struct Telemetry {
     pub proposals: Counter,
     /// Log entries proposed here.
     pub entries: Counter,
-    /// Proposals refused because too much was in progress.
+    /// Proposals and large requests refused because too much was in progress.
     pub overloaded: Counter,
     /// Pauses of the proposer, because the overlay waited for the keeper.
     pub write_pauses: Counter,

@@ -276,8 +276,9 @@ impl Exchanger {
         self.message(from).await
     }
 
-    /// Exchanges messages with all peers once a second, for ever.
-    pub(crate) async fn run(self) {
+    /// Exchanges messages with all peers once a second, for ever. `copies_state` says whether a
+    /// snapshot is arriving.
+    pub(crate) async fn run(self, copies_state: impl Fn() -> bool) {
         let mut ticks = interval(INTERVAL);
         ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
         let mut log = ReachLog::default();
@@ -298,7 +299,9 @@ impl Exchanger {
                     self.count_failure(Unreachable::new(target, &error));
                 }
             }
-            log.round(self.reach(), |id| peers.contains(id));
+            log.round(self.reach().copying(copies_state()), |id| {
+                peers.contains(id)
+            });
         }
     }
 

@@ -487,7 +487,8 @@ async fn start(
     };
     let inbound = Inbound::new(served, options.seed ^ INBOUND_SEEDS, is_stopping);
     let leads = leadership::watch(raft.clone(), leadership, watchdog.clone(), changing.clone());
-    let exchanges = exchanger.clone().run();
+    let lanes = inbound.clone();
+    let exchanges = exchanger.clone().run(move || lanes.receiving().is_some());
     let tasks = vec![
         watchdog.task("leadership", leads).abort_handle(),
         watchdog.task("exchange", exchanges).abort_handle(),

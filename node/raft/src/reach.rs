@@ -78,6 +78,13 @@ impl Reach {
         }
     }
 
+    pub(crate) fn copying(self, copies_state: bool) -> Self {
+        Self {
+            copies_state,
+            ..self
+        }
+    }
+
     /// Returns whether this node knows a membership.
     pub fn has_begun(&self) -> bool {
         !self.voter_sets.is_empty()
@@ -192,7 +199,7 @@ pub(crate) async fn probe(exchanger: &Exchanger, target: &Target) -> Result<Node
 impl RaftNode {
     /// Returns the members that this node has reached in the last three seconds.
     pub fn reach(&self) -> Reach {
-        self.with_progress(self.exchanger().reach())
+        self.exchanger().reach().copying(self.receiving().is_some())
     }
 
     /// Asks all members now. Takes less than two seconds.
@@ -205,12 +212,10 @@ impl RaftNode {
             Reach::new(&exchanger, unreachable.collect())
         });
         let probed = probed.await;
-        probed.map_or_else(|_| self.reach(), |reach| self.with_progress(reach))
-    }
-
-    fn with_progress(&self, mut reach: Reach) -> Reach {
-        reach.copies_state = self.receiving().is_some();
-        reach
+        probed.map_or_else(
+            |_| self.reach(),
+            |reach| reach.copying(self.receiving().is_some()),
+        )
     }
 }
 

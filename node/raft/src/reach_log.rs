@@ -27,6 +27,9 @@ impl ReachLog {
             self.rounds_waited += 1;
             return;
         }
+        if std::mem::take(&mut self.rounds_waited) > QUIET_ROUNDS {
+            tracing::info!("this node is a member of the cluster now");
+        }
         for (peer, unreachable) in &now.unreachable {
             if !self.before.unreachable.contains_key(peer) {
                 tracing::warn!(peer, "{unreachable}");

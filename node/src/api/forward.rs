@@ -163,7 +163,8 @@ where
             .get("grpc-timeout")
             .and_then(|value| parse_timeout(value.to_str().ok()?));
         let deadline = arrived + timeout.unwrap_or(NO_DEADLINE).min(NO_DEADLINE);
-        let received = self.room.receive(method, &parts.headers, body);
+        let refusals = &self.api.shard.telemetry().overloaded;
+        let received = self.room.receive(method, &parts.headers, body, refusals);
         let (body, _admitted) = received.await?;
         // The body changes here, and the leader refuses a body of another length than announced.
         parts.headers.remove(http::header::CONTENT_LENGTH);

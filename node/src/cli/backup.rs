@@ -249,12 +249,13 @@ fn write_summary(summary: &Summary, out: &Path, output: Output) -> Result<(), Fa
     match output {
         Output::Json => say(&json),
         Output::Text => say(&format!(
-            "backed up cluster {} to {}: {} files, {} bytes, everything up to log entry {}",
+            "backed up cluster {} to {}: {} files, {} bytes, everything up to log entry {}; {} bytes were sent",
             summary.cluster_id,
             out.display(),
             summary.files,
             summary.bytes,
-            summary.index
+            summary.index,
+            summary.sent_bytes
         )),
     }
     Ok(())

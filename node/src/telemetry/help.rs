@@ -99,7 +99,7 @@ const HELP: &[(&str, &str)] = &[
     ),
     (
         "overloaded_total",
-        "Proposals refused because too much was in progress",
+        "Proposals and large requests refused because too much was in progress",
     ),
     (
         "panics_total",

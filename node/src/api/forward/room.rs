@@ -10,6 +10,7 @@ use crate::api::status::convert_unavailable;
 use crate::shard::admission::{Admission, Admitted};
 use crate::shard::{Class, Unavailable};
 use crate::sizes::Sizes;
+use crate::telemetry::Counter;
 use bytes::Bytes;
 use http::HeaderMap;
 use parking_lot::Mutex;
@@ -58,6 +59,7 @@ impl Room {
         method: Method<'_>,
         headers: &HeaderMap,
         body: Body,
+        refusals: &Counter,
     ) -> Result<(Bytes, Option<Admitted>), Status> {
         let (admission, class) = match (method.waits_for_worker(), method.is_report()) {
             (true, _) => (&self.waiting, Class::Drains),
@@ -70,27 +72,34 @@ impl Room {
             if bytes > SMALL_BYTES {
                 admitted = admission.enter(class, bytes);
             }
-            bytes <= SMALL_BYTES || admitted.is_some()
+            let fits = bytes <= SMALL_BYTES || admitted.is_some();
+            if !fits {
+                refusals.add(1);
+            }
+            fits
         };
         // A client that stops sending must not keep its room.
         let Ok(collected) = timeout(NO_DEADLINE, collect(body, &mut admit)).await else {
             return Err(convert_unavailable(Unavailable::DeadlineExceeded));
         };
-        let sent = collected.map_err(|error| self.convert_error(error))?;
+        let sent = collected.map_err(|error| self.convert_error(method, error))?;
         let (sent_bytes, request) = (sent.len(), unpack(headers, sent));
         if request.len() > sent_bytes && !admit(request.len()) {
-            return Err(self.convert_error(CollectError::NoRoom));
+            return Err(self.convert_error(method, CollectError::NoRoom));
         }
         Ok((request, admitted))
     }
 
-    fn convert_error(&self, error: CollectError) -> Status {
+    fn convert_error(&self, method: Method<'_>, error: CollectError) -> Status {
+        let what = match method.waits_for_worker() {
+            true => "MiB of large queries and updates in progress (see --memory-mib)",
+            false => "MiB of large requests in progress (see --memory-mib)",
+        };
         match error {
             CollectError::TooLarge(bytes) => too_large(Some(bytes)),
-            CollectError::NoRoom => convert_unavailable(Unavailable::Full(
-                self.sizes.request_bytes() >> 20,
-                "MiB of large requests in progress (see --memory-mib)",
-            )),
+            CollectError::NoRoom => {
+                convert_unavailable(Unavailable::Full(self.sizes.request_bytes() >> 20, what))
+            }
             CollectError::SeveralMessages => {
                 Status::internal("the request has more than one message")
             }
@@ -164,7 +173,11 @@ mod tests {
     async fn receive(room: &Room, name: &str, bytes: usize) -> Result<Option<Admitted>, Status> {
         let framed = frame(vec![0; bytes].into()).into_body().collect().await;
         let (method, body) = (Method::Temporal("", name), full(framed.unwrap().to_bytes()));
-        let received = room.receive(method, &HeaderMap::new(), body).await;
+        let refusals = Counter::default();
+        let received = room
+            .receive(method, &HeaderMap::new(), body, &refusals)
+            .await;
+        assert_eq!(refusals.get(), u64::from(received.is_err()));
         received.map(|(_, admitted)| admitted)
     }
 

@@ -174,6 +174,18 @@ mod tests {
     }
 
     #[test]
+    fn the_parts_leave_an_eighth_of_each_budget() {
+        for mib in [MEMORY_MIB_MIN, 1000, MEMORY_MIB_MAX] {
+            let sizes = Sizes::of_memory(mib);
+            let state = sizes.state();
+            let overlays = sizes.mark_bytes * (state.max_frozen + 1);
+            let limits = (overlays + sizes.query_bytes + sizes.worker_bytes) as u64;
+            let caches = sizes.log().cache_bytes + state.cache_bytes + sizes.index_cache_bytes;
+            assert!(limits + caches <= (mib << 20) / 8 * 7, "{sizes:?}");
+        }
+    }
+
+    #[test]
     fn the_parts_that_an_overload_fills_leave_the_fixed_bytes() {
         for mib in [MEMORY_MIB_MIN, 500, 800, 1000, MEMORY_MIB_MAX] {
             let sizes = Sizes::of_memory(mib);

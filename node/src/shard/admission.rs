@@ -91,6 +91,16 @@ mod tests {
     }
 
     #[test]
+    fn work_above_the_limit_is_admitted_only_alone() {
+        let admission = Admission::new(100, MUTATIONS_MAX);
+        let alone = admission.enter(Class::Drains, 101);
+        assert!(alone.is_some() && admission.enter(Class::Drains, 1).is_none());
+        drop(alone);
+        let _small = admission.enter(Class::Drains, 1);
+        assert!(admission.enter(Class::Drains, 101).is_none());
+    }
+
+    #[test]
     fn bytes_are_bounded_too() {
         let admission = Admission::new(32 << 20, MUTATIONS_MAX);
         let big = 4 << 20;

@@ -112,6 +112,24 @@ fn cpu_of(cluster: &Cluster) -> Result<u64, String> {
 fn row(measured: &Value) -> String {
     let time = |name: &str| measured[name].as_f64().unwrap_or(f64::MAX);
     let query = measured["query"].as_str().unwrap_or_default();
+    // The random beginning of a workflow id would look like a commit in the manual.
+    let id = query.strip_prefix("WorkflowId = '");
+    let query = match id.and_then(|id| id.rsplit_once('-')) {
+        Some((random, _)) => query.replace(random, "…"),
+        None => query.to_owned(),
+    };
     let (found, p50, longest) = (&measured["found"], time("p50_ms"), time("max_ms"));
     format!("| `{query}` | {found} | {p50:.1} | {longest:.1} |\n")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_row_leaves_out_the_random_part_of_an_id() {
+        let shown = |query: &str| row(&serde_json::json!({ "query": query }));
+        assert!(shown("WorkflowId = 'e5073d1a-7'").starts_with("| `WorkflowId = '…-7'` |"));
+        assert!(shown("StartTime > '2026-01-01'").contains("'2026-01-01'"));
+    }
 }

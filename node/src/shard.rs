@@ -173,7 +173,7 @@ impl Shard {
             updates: Updates::default(),
             watchers: RunWatchers::default(),
             deliveries: Deliveries::default(),
-            worker_polls: worker_polls::WorkerPolls::default(),
+            worker_polls: worker_polls::WorkerPolls::new(applied > 0),
             processes: lost_tasks::Processes::new(),
             sequence: AtomicU64::new(0),
             polls: AtomicU64::new(0),

@@ -160,3 +160,25 @@ async fn the_polls_of_a_worker_that_shuts_down_end_on_every_node() -> Result<(),
     assert!(!task.task_token.is_empty());
     Ok(())
 }
+
+/// SDKs repeat a broken poll after their shutdown, and the process ends only with its answer.
+#[tokio::test]
+async fn a_repeated_poll_of_a_worker_that_has_shut_down_ends_after_a_restart() -> Result<(), Error>
+{
+    let mut cluster = Cluster::start(1).await?;
+    let shutdown = wire::ShutdownWorkerRequest {
+        namespace: "default".to_owned(),
+        worker_instance_key: "leaves".to_owned(),
+        ..Default::default()
+    };
+    cluster.service(1).await?.shutdown_worker(shutdown).await?;
+    // After a mark, the restart does not apply the shutdown again.
+    let mark = steadfast_proto::internal::admin::v1::TakeMarkRequest {};
+    cluster.admin(1).await?.take_mark(mark).await?;
+    cluster.restart_all(Duration::ZERO).await?;
+    cluster.wait_ready(1).await?;
+    let ended = timeout(PATIENCE, poll(cluster.service(1).await?, "leaves")).await;
+    let answer = ended.map_err(|_| Error::TimedOut("the poll goes on".to_owned()))??;
+    assert!(answer.task_token.is_empty());
+    Ok(())
+}

@@ -189,6 +189,13 @@ where
         let Some(open) = self.api.shard.open_poll(route.worker.clone()) else {
             return Ok(frame(Bytes::new()));
         };
+        let mut deadline = deadline;
+        if let Some(limit) = open.timeout_max().filter(|limit| timeout > Some(*limit)) {
+            deadline = arrived + limit;
+            if let Ok(text) = HeaderValue::from_str(&timeout_text(limit)) {
+                parts.headers.insert("grpc-timeout", text);
+            }
+        }
         tokio::select! {
             biased;
             answer = self.poll(parts, body, deadline) => {

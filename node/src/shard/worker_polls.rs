@@ -17,6 +17,8 @@ use tokio_util::sync::CancellationToken;
 
 /// How long a shutdown is remembered. A poll that the worker sent before may arrive this much later.
 const REMEMBERED_FOR: Duration = Duration::from_secs(30);
+/// Limits the polls of a node that may have forgotten shutdowns. The answer comes a second earlier.
+const UNSURE_POLL: Duration = Duration::from_secs(3);
 /// A task that was given out this shortly before a shutdown may not have reached the worker's code.
 const JUST_GIVEN: Duration = Duration::from_secs(1);
 /// Limit of tasks that are remembered for one worker. No worker takes this many in [`JUST_GIVEN`].
@@ -37,6 +39,8 @@ pub(super) struct WorkerPolls(Arc<Mutex<State>>);
 struct State {
     open: BTreeMap<String, Worker>,
     shut_down: Recent<String, REMEMBERED_MAX>,
+    /// When this node restarted, and so forgot the shutdowns before.
+    restarted_at: Option<Instant>,
     /// Workers without an open poll, and since when. Most of them send the next poll soon.
     idle: VecDeque<(Instant, String)>,
     /// The last tasks of workers that have shut down, and since when the tasks wait for an answer.
@@ -58,6 +62,12 @@ pub struct OpenPoll {
 }
 
 impl WorkerPolls {
+    pub(super) fn new(is_restart: bool) -> Self {
+        let polls = Self::default();
+        polls.lock().restarted_at = is_restart.then(Instant::now);
+        polls
+    }
+
     /// Registers a poll. Returns `None` if its worker has shut down. Workers without an instance key,
     /// or with one that is too long, end their polls themselves.
     pub(super) fn begin(&self, instance_key: String) -> Option<OpenPoll> {
@@ -142,6 +152,14 @@ pub(super) async fn watch(core: &Core) {
 }
 
 impl OpenPoll {
+    /// Returns a limit for the poll's time-out, shortly after a restart of this node. SDKs repeat a
+    /// broken poll even after their shutdown, and then wait for its answer.
+    pub(crate) fn timeout_max(&self) -> Option<Duration> {
+        let (polls, _, _) = self.of.as_ref()?;
+        let restarted_at = polls.lock().restarted_at?;
+        (restarted_at.elapsed() < REMEMBERED_FOR).then_some(UNSURE_POLL)
+    }
+
     /// Records that the poll is answered with this task.
     pub fn given(&self, task: &TaskToken) {
         let Some((polls, instance_key, _)) = &self.of else {
@@ -220,6 +238,17 @@ mod tests {
         tokio::time::advance(JUST_GIVEN).await;
         assert!(polls.unanswered().is_empty());
         assert!(polls.lock().open.is_empty(), "nothing is kept of old polls");
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn polls_are_short_while_a_restarted_node_may_have_forgotten_shutdowns() {
+        let limit = |polls: &WorkerPolls, key| begin(polls, key).expect("a poll").timeout_max();
+        let restarted = WorkerPolls::new(true);
+        assert_eq!(limit(&restarted, "worker"), Some(UNSURE_POLL));
+        assert_eq!(limit(&restarted, ""), None);
+        assert_eq!(limit(&WorkerPolls::new(false), "worker"), None);
+        tokio::time::advance(REMEMBERED_FOR).await;
+        assert_eq!(limit(&restarted, "worker"), None);
     }
 
     #[test]

@@ -93,7 +93,9 @@ async def play(client: Client, name: str, timeout: float) -> str:
         if isinstance(err, (KeyboardInterrupt, asyncio.CancelledError)):
             raise
         if isinstance(err, TimeoutError) and not str(err):
-            what = f"not finished after {timeout:g} s"
+            # The cancellation shows where the scenario waited.
+            waited = traceback.format_tb(err.__cause__.__traceback__ if err.__cause__ else None)
+            what = f"not finished after {timeout:g} s\n{''.join(waited[-12:]).rstrip()}"
         else:
             what = "".join(traceback.format_exception(err)[-12:]).rstrip()
         raise ScenarioError(f"{what}\n{await so_far(ctx, normaliser)}") from None

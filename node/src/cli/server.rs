@@ -1,5 +1,6 @@
 //! `steadfast server`: runs one node.
 
+mod free_memory;
 mod stall;
 
 use crate::cli::{Failure, wait_for_stop_signal};
@@ -305,6 +306,7 @@ async fn serve(args: ServerArgs, identity: Identity) -> Result<(), Failure> {
     };
     tracing::info!(node = id, version = env!("CARGO_PKG_VERSION"), "serves");
     let probe = stall::watch(node.shard()).map_err(Failure::failed)?;
+    let _free_memory = free_memory::start(node.shard());
     let ended = tokio::select! {
         ended = &mut asked => ended.map_err(Failure::failed),
         reason = node.failed() => {

@@ -6,6 +6,9 @@ use std::time::Duration;
 use tokio::time::{Instant, sleep, timeout};
 
 const CHECK_INTERVAL: Duration = Duration::from_millis(250);
+/// When writes pause for this long, a mark frees an overlay of at least [`IDLE_BYTES_MIN`].
+const IDLE_AFTER: Duration = Duration::from_secs(2);
+const IDLE_BYTES_MIN: usize = 8 << 20;
 /// Limit for a requested mark to become durable on this node. A slower disk cannot serve a backup.
 const TAKEN_WITHIN: Duration = Duration::from_secs(60);
 /// Interval between checks of the disk.
@@ -13,15 +16,17 @@ const DISK_CHECK_INTERVAL: Duration = Duration::from_secs(1);
 /// Interval while the disk is nearly full.
 const LOW_DISK_CHECK_INTERVAL: Duration = Duration::from_millis(100);
 
-/// Proposes marks by the size of the overlay, by the growth of the log, and by age.
+/// Proposes marks by the size of the overlay, by the growth of the log, by age, and when writes pause.
 pub(super) async fn propose(core: &Core, office: &Office) {
     let Some(raft) = core.raft() else { return };
     let mut proposed: Option<Instant> = None;
     // The end of the log when this loop last proposed a mark.
     let mut proposed_after = 0;
     let durable = core.store.durable();
+    let mut pause = Pause::default();
     loop {
         sleep(CHECK_INTERVAL).await;
+        let is_idle = pause.frees_overlay(core.store.active_bytes());
         let changed = core.store.counters().overlay_records > 0;
         // The age counts from the last mark, and a node that has just started takes a mark at once.
         // If leaders keep dying, no leadership and no process lasts long enough to wait for the next
@@ -34,13 +39,28 @@ pub(super) async fn propose(core: &Core, office: &Office) {
         let mark = durable.borrow().position.map_or(0, |mark| mark.index);
         let is_long =
             raft.log_bytes_after(mark.max(proposed_after)) >= core.sizes.mark_bytes as u64;
-        let due = is_large || is_long || changed && is_old;
+        let due = is_large || is_long || is_idle || changed && is_old;
         // If too many overlays are frozen, the keeper is behind, and another mark would stop apply.
         if due && !core.store.frozen_full() {
             office.propose_mark();
             proposed = Some(Instant::now());
             proposed_after = raft.progress().last_log.unwrap_or(0);
         }
+    }
+}
+
+/// Notices that the overlay has stopped growing.
+#[derive(Debug, Default)]
+struct Pause(Option<(usize, Instant)>);
+
+impl Pause {
+    /// Returns true once for each [`IDLE_AFTER`] in which a large overlay has not changed.
+    fn frees_overlay(&mut self, bytes: usize) -> bool {
+        let same = self.0.filter(|(before, _)| *before == bytes);
+        let since = same.map_or_else(Instant::now, |(_, since)| since);
+        let is_idle = since.elapsed() >= IDLE_AFTER;
+        self.0 = (!is_idle).then_some((bytes, since));
+        is_idle && bytes >= IDLE_BYTES_MIN
     }
 }
 
@@ -148,5 +168,22 @@ pub(super) async fn flush_before_stop(core: &Core, within: Duration) {
     });
     if timeout(within, marked).await.is_err() {
         tracing::debug!("the last mark is not durable yet");
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[tokio::test(start_paused = true)]
+    async fn only_a_large_overlay_that_has_stopped_growing_is_freed() {
+        let (small, large) = (IDLE_BYTES_MIN - 1, IDLE_BYTES_MIN);
+        let mut pause = Pause::default();
+        let mut freed = Vec::new();
+        for bytes in [small, small, large + 1, large, large, large] {
+            freed.push(pause.frees_overlay(bytes));
+            tokio::time::advance(IDLE_AFTER).await;
+        }
+        assert_eq!(freed, [false, false, false, false, true, false]);
     }
 }

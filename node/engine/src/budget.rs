@@ -1,6 +1,6 @@
 //! A budget of work. It counts steps and not time, so all replicas stop at the same place.
 
-use crate::tables::{Config, Record};
+use crate::tables::Record;
 use std::cell::Cell;
 
 /// The steps of one mutation: some tens of milliseconds.
@@ -42,18 +42,6 @@ impl Budget {
             steps,
             used: Cell::new(0),
         }
-    }
-
-    /// Returns the budget of a mutation.
-    pub(crate) fn of(config: &Config) -> Self {
-        let set = config
-            .raw
-            .iter()
-            .find(|(key, _)| key.eq_ignore_ascii_case(BUDGET_KEY));
-        Self::new(
-            set.and_then(|(_, json)| parse(json))
-                .unwrap_or(MUTATION_STEPS),
-        )
     }
 
     /// Scales the size of a slice of work down if this budget is smaller than the default.

@@ -192,7 +192,7 @@ pub(crate) fn check_blob(
     cause: WorkflowTaskFailedCause,
     message: &str,
 ) -> Result<(), CommandError> {
-    if u64::try_from(size).unwrap_or(u64::MAX) > execution.set.limits().blob_bytes_max {
+    if u64::try_from(size).unwrap_or(u64::MAX) > execution.limits.blob_bytes_max {
         return Err(CommandError::too_large(cause, message));
     }
     Ok(())

@@ -58,6 +58,8 @@ pub enum Effect {
         /// The worker's name in lists of pollers.
         identity: String,
     },
+    /// An API key was revoked: each node checks the keys of its open calls again.
+    ApiKeyRevoked,
 }
 
 /// How an update ended without an event.

@@ -44,6 +44,7 @@ pub(crate) use workflow_task::{HISTORY_SERVICE, INLINE_REQUEST_ID, poll_request_
 use crate::effect::{AssignedTask, Effect};
 use crate::event::{Attributes, NewEvent};
 use crate::id::{QueueKey, RunRef, TaskKind};
+use crate::limits::NamespaceLimits;
 use crate::owner::Owner;
 use crate::reply::Fault;
 use crate::tables::{
@@ -53,6 +54,7 @@ use crate::task_queue;
 use crate::time::Timestamp;
 use crate::visibility;
 use prost::Message;
+use std::sync::Arc;
 use steadfast_planted::{Bug, planted};
 use steadfast_proto::temporal::enums::v1::WorkflowExecutionStatus;
 use steadfast_proto::temporal::history::v1::HistoryEvent;
@@ -64,6 +66,8 @@ pub struct Execution<'set, 'tables> {
     pub set: &'set mut WriteSet<'tables>,
     /// The run's record; written back by [`Execution::finish`].
     pub run: Box<Run>,
+    /// The limits of the run's namespace.
+    pub(crate) limits: Arc<NamespaceLimits>,
     batch: Vec<HistoryEvent>,
     is_new: bool,
     /// A workflow task was scheduled here and still needs a queue or a poller.
@@ -87,18 +91,20 @@ pub struct Execution<'set, 'tables> {
 impl<'set, 'tables> Execution<'set, 'tables> {
     /// Loads a run for a change; `None` when the run does not exist.
     pub fn load(set: &'set mut WriteSet<'tables>, run: &RunRef) -> Result<Option<Self>, Fault> {
-        Ok(set.run(run)?.map(|run| Self::new(set, run)))
+        set.run(run)?.map(|run| Self::new(set, run)).transpose()
     }
 
-    fn new(set: &'set mut WriteSet<'tables>, run: Box<Run>) -> Self {
+    fn new(set: &'set mut WriteSet<'tables>, run: Box<Run>) -> Result<Self, Fault> {
         set.begin_change(&run.run);
+        let limits = Arc::clone(set.limits_by_number(run.run.namespace)?);
         let (batch, is_new) = (Vec::new(), false);
         let (dispatch, task_ended, buffered_here, closed_here) = (false, false, false, false);
         let (leaves_no_trace, leaves_children) = (false, false);
         let (leaves_parent, leaves_schedule) = (false, false);
-        Self {
+        Ok(Self {
             set,
             run,
+            limits,
             batch,
             is_new,
             dispatch,
@@ -110,7 +116,7 @@ impl<'set, 'tables> Execution<'set, 'tables> {
             leaves_parent,
             leaves_schedule,
             paused_types: None,
-        }
+        })
     }
 
     /// Whether the run has not closed.

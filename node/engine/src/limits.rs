@@ -2,249 +2,80 @@
 //!
 //! Keys are compared without regard to case, as in Temporal. The engine keeps and ignores unknown keys,
 //! because the shell may use them.
+//!
+//! From [`Rule::ScopedConfig`](crate::rules::Rule::ScopedConfig) on, a key can have a list of values with
+//! constraints. `limits/keys.rs` has the table of all keys.
 
-use crate::read::visibility::parse_duration;
-use crate::tables::Limits;
-use crate::time::{SPAN_MAX, Span};
+mod entries;
+mod keys;
+mod older;
+mod resolved;
+#[cfg(test)]
+mod tests;
+mod value;
+
+pub use older::{check_value, limits_of};
+pub(crate) use resolved::{NamespaceLimits, Resolved};
+
+use crate::id::TaskKind;
+use keys::{Kind, UsedKey};
 use serde_json::Value;
-use std::collections::BTreeMap;
 
 /// Maximum of `history.maximumBufferedEventsBatch`, in events. The mutation that ends the workflow task
 /// flushes the whole buffer, and the size of a mutation is limited.
 pub const BUFFERED_EVENTS_MAX: u32 = 5_000;
 /// Maximum of `history.maximumBufferedEventsSizeInBytes`, for the same reason: 64 MiB.
 pub const BUFFERED_BYTES_MAX: u64 = 64 * 1024 * 1024;
-/// Maximum of `limit.maxIDLength`, in bytes. A key of the state has at most 8 KiB, and may hold two
-/// ids.
-const ID_BYTES_MAX: u64 = 4_000;
-/// The values that a key with a duration accepts, for error messages.
-const DURATION: &str = "a duration like \"10s\", or seconds";
 
-/// Returns the limits of a configuration. An invalid value leaves the default. Values are checked
-/// before they are stored, so an invalid one can only come from an older engine version.
-#[must_use]
-pub fn limits_of(raw: &BTreeMap<String, String>) -> Limits {
-    let mut limits = Limits::default();
-    for (key, json) in raw {
-        if let Ok(value) = serde_json::from_str(json) {
-            let set = set_limit(&mut limits, &key.to_lowercase(), &value);
-            debug_assert!(set.is_ok() || !json.is_empty());
-        }
-    }
-    limits
+/// The part of the cluster for which a value is looked up.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct Scope<'a> {
+    pub namespace: &'a str,
+    /// The name and the kind of a task queue.
+    pub queue: Option<(&'a str, TaskKind)>,
 }
 
-/// Checks whether a value can be set under a key.
-///
-/// # Errors
-/// A text that says what is wrong.
-pub fn check_value(key: &str, json: &str) -> Result<(), String> {
-    if key.is_empty() {
-        return Err("the key of a dynamic configuration value is empty".to_owned());
-    }
-    let value = serde_json::from_str(json).map_err(|error| format!("{key}: not JSON: {error}"))?;
-    let lower = key.to_lowercase();
-    set_limit(&mut Limits::default(), &lower, &value)
-        .and_then(|()| check_new_value(&lower, &value))
-        .map_err(|expected| format!("{key}: expected {expected}, got {json}"))
-}
-
-/// Returns whether this program uses a key. No key that it uses may be null.
+/// Returns whether this program uses a key.
 #[must_use]
 pub fn is_used(key: &str) -> bool {
-    let key = key.to_lowercase();
-    let refuses_null = set_limit(&mut Limits::default(), &key, &Value::Null)
-        .and_then(|()| check_new_value(&key, &Value::Null));
-    refuses_null.is_err() || key.eq_ignore_ascii_case(crate::budget::BUDGET_KEY)
+    UsedKey::find(key).is_some()
 }
 
-/// Refuses new values that [`limits_of`] must still accept, because clusters of the first release
-/// may have stored them.
-fn check_new_value(key: &str, value: &Value) -> Result<(), &'static str> {
-    match (key, value) {
-        ("limit.maxidlength", Value::Number(_)) if count(value)? > ID_BYTES_MAX => {
-            Err("a whole number from 0 to 4000")
-        }
-        ("history.maxbufferedquerycount", _) => count(value).map(|_| ()),
-        ("worker.batcherrps", _) if value.as_f64().is_none_or(|rate| rate <= 0.0) => {
-            Err("a number above 0")
-        }
-        ("matching.enablefairness", _) => switch(value).map(drop),
-        // Temporal reads "10" as seconds, but `span` reads it as nanoseconds.
-        (
-            "history.workflowidreuseminimalinterval" | "matching.backlognegligibleage",
-            Value::String(text),
-        ) if text.parse().is_ok_and(|number: i64| number != 0) => Err(DURATION),
-        _ => Ok(()),
-    }
+/// Returns whether the value 0 of a key would refuse or terminate every workflow.
+pub(crate) fn is_never_zero(key: &str) -> bool {
+    UsedKey::find(key).is_some_and(|key| key.kind == Kind::NeverZero)
 }
 
-/// Sets one limit; the error names the type that the key needs.
-fn set_limit(limits: &mut Limits, key: &str, value: &Value) -> Result<(), &'static str> {
-    match key {
-        "limit.blobsize.error" => limits.blob_bytes_max = count(value)?,
-        "limit.memosize.error" => limits.memo_bytes_max = count(value)?,
-        "limit.historycount.error" => limits.history_count_max = signed(value)?,
-        "limit.historysize.error" => limits.history_bytes_max = signed(value)?,
-        "limit.historycount.suggestcontinueasnew" => limits.history_count_suggest = signed(value)?,
-        "limit.historysize.suggestcontinueasnew" => limits.history_bytes_suggest = signed(value)?,
-        "limit.numpendingactivities.error" => limits.pending_activities_max = count(value)?,
-        "limit.numpendingchildexecutions.error" => limits.pending_children_max = count(value)?,
-        "limit.numpendingsignals.error" => limits.pending_signals_max = count(value)?,
-        "limit.numpendingcancelrequests.error" => {
-            limits.pending_cancel_requests_max = count(value)?
-        }
-        "system.enablecrossnamespacecommands" => limits.cross_namespace_commands = switch(value)?,
-        "history.maximumsignalsperexecution" => limits.signals_max = signed(value)?,
-        "history.maximumbufferedeventsbatch" => {
-            limits.buffered_events_max = buffered_events(value)?
-        }
-        "history.maximumbufferedeventssizeinbytes" => {
-            limits.buffered_bytes_max = buffered_bytes(value)?
-        }
-        "history.maxinflightupdates" => limits.open_updates_max = count(value)?,
-        "history.maxinflightupdatepayloads" => limits.open_update_bytes_max = count(value)?,
-        "history.maxtotalupdates" => limits.updates_max = count(value)?,
-        "history.maxtotalupdates.suggestcontinueasnewthreshold" => {
-            limits.updates_suggest_per_mille = per_mille(value)?
-        }
-        "history.discardspeculativeworkflowtaskmaximumeventscount" => {
-            limits.discarded_events_max = signed(value)?
-        }
-        "limit.maxidlength" => limits.id_length_max = count(value)?,
-        "history.workflowidreuseminimalinterval" => {
-            limits.workflow_id_reuse_interval = span(value)?
-        }
-        "system.enableactivityeagerexecution" => limits.eager_activities = switch(value)?,
-        "matching.backlognegligibleage" => limits.backlog_negligible_age = span(value)?,
-        "system.enableeagerworkflowstart" => limits.eager_start = switch(value)?,
-        _ => {}
-    }
-    Ok(())
-}
-
-fn signed(value: &Value) -> Result<i64, &'static str> {
-    value
-        .as_i64()
-        .filter(|number| *number >= 0)
-        .ok_or("a whole number, not negative")
-}
-
-fn count(value: &Value) -> Result<u64, &'static str> {
-    value.as_u64().ok_or("a whole number, not negative")
-}
-
-fn buffered_events(value: &Value) -> Result<u64, &'static str> {
-    let within = |number: &u64| *number <= u64::from(BUFFERED_EVENTS_MAX);
-    let number = value.as_u64().filter(within);
-    number.ok_or("a whole number from 0 to 5000")
-}
-
-fn buffered_bytes(value: &Value) -> Result<u64, &'static str> {
-    let within = |number: &u64| *number <= BUFFERED_BYTES_MAX;
-    let number = value.as_u64().filter(within);
-    number.ok_or("a whole number from 0 to 67108864")
-}
-
-/// Converts a fraction from 0 to 1 to thousandths, rounded up.
-fn per_mille(value: &Value) -> Result<u64, &'static str> {
-    const EXPECTED: &str = "a number from 0 to 1";
-    let fraction = value
-        .as_f64()
-        .filter(|fraction| (0.0..=1.0).contains(fraction))
-        .ok_or(EXPECTED)?;
-    (0..=1_000_u32)
-        .find(|thousandths| f64::from(*thousandths) >= fraction * 1_000.0)
-        .map(u64::from)
-        .ok_or(EXPECTED)
-}
-
-fn switch(value: &Value) -> Result<bool, &'static str> {
-    value.as_bool().ok_or("true or false")
-}
-
-/// Parses a duration in Go's form ("1.5s") or as a number of seconds.
-fn span(value: &Value) -> Result<Span, &'static str> {
-    let nanos = match value {
-        Value::String(text) => parse_duration(text),
-        Value::Number(number) => number
-            .as_i64()
-            .and_then(|seconds| seconds.checked_mul(1_000_000_000)),
-        Value::Null | Value::Bool(_) | Value::Array(_) | Value::Object(_) => None,
+/// Returns the part of a key's JSON that can be set, and a warning for each entry that is left out. A
+/// single entry without constraints becomes its plain value. The JSON of an unknown key stays as it is.
+#[must_use]
+pub fn usable(key: &str, json: &str) -> (Option<String>, Vec<String>) {
+    let Some(used) = UsedKey::find(key) else {
+        return match check_value(key, json) {
+            Ok(()) => (Some(json.to_owned()), Vec::new()),
+            Err(problem) => (None, vec![problem]),
+        };
     };
-    nanos
-        .filter(|nanos| (0..=SPAN_MAX.0).contains(nanos))
-        .map(Span)
-        .ok_or(DURATION)
+    let given: Value = match serde_json::from_str(json) {
+        Ok(given) => given,
+        Err(error) => return (None, vec![format!("{key}: not JSON: {error}")]),
+    };
+    let parsed = entries::parse(used, &given, Value::to_string);
+    let kept = if parsed.entries.has_constraints() {
+        Some(Value::Array(parsed.kept.into_iter().cloned().collect()).to_string())
+    } else {
+        parsed.entries.unconstrained().cloned()
+    };
+    let problems = parsed.problems.iter();
+    let warnings = problems.map(|problem| format!("{key}: {problem}"));
+    (kept, warnings.collect())
 }
 
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn values_reach_the_limits() {
-        let raw: BTreeMap<String, String> = [
-            ("limit.historyCount.suggestContinueAsNew", "50"),
-            ("history.workflowIdReuseMinimalInterval", "\"0s\""),
-            ("system.enableActivityEagerExecution", "false"),
-            ("frontend.somethingElse", "{\"any\": 1}"),
-        ]
-        .into_iter()
-        .map(|(key, value)| (key.to_owned(), value.to_owned()))
-        .collect();
-        let limits = limits_of(&raw);
-        assert_eq!(limits.history_count_suggest, 50);
-        assert_eq!(limits.workflow_id_reuse_interval, Span::ZERO);
-        assert!(!limits.eager_activities && limits.eager_start);
-    }
-
-    #[test]
-    fn a_value_of_another_type_is_refused() {
-        assert!(check_value("limit.blobSize.error", "\"big\"").is_err());
-        assert!(check_value("limit.blobSize.error", "-1").is_err());
-        assert!(check_value("some.key", "{").is_err());
-        assert!(check_value("some.key", "[1, 2]").is_ok());
-    }
-
-    #[test]
-    fn keys_that_nothing_reads_are_known() {
-        let used = [
-            "limit.blobSize.error",
-            "Matching.EnableFairness",
-            "worker.batcherRPS",
-        ];
-        assert!(used.into_iter().all(is_used));
-        assert!(!is_used("frontend.namespaceRPS"));
-    }
-
-    /// Temporal reads a number in quotes as seconds.
-    #[test]
-    fn a_duration_in_quotes_needs_a_unit() {
-        let key = "matching.backlogNegligibleAge";
-        for accepted in ["\"10s\"", "10", "\"0\"", "\"1m30s\""] {
-            assert_eq!(check_value(key, accepted), Ok(()));
-        }
-        let refused = check_value(key, "\"10\"").unwrap_err();
-        let text = "a duration like \"10s\", or seconds, got \"10\"";
-        assert_eq!(refused, format!("{key}: expected {text}"));
-    }
-
-    #[test]
-    fn an_id_length_that_no_key_can_hold_is_refused() {
-        assert_eq!(check_value("limit.maxIDLength", "4000"), Ok(()));
-        assert!(check_value("limit.maxIDLength", "4001").is_err());
-    }
-
-    #[test]
-    fn a_buffer_that_one_mutation_cannot_flush_is_refused() {
-        let key = "history.maximumBufferedEventsBatch";
-        assert_eq!(check_value(key, &BUFFERED_EVENTS_MAX.to_string()), Ok(()));
-        let refused = check_value(key, "5001").unwrap_err();
-        let text = "a whole number from 0 to 5000, got 5001";
-        assert_eq!(refused, format!("{key}: expected {text}"));
-        let key = "history.maximumBufferedEventsSizeInBytes";
-        assert_eq!(check_value(key, &BUFFERED_BYTES_MAX.to_string()), Ok(()));
-        assert!(check_value(key, "67108865").is_err());
-    }
+/// Checks whether a plain value or a list of entries can be set under a key.
+///
+/// # Errors
+/// The first warning of [`usable`].
+pub(crate) fn check_entries(key: &str, json: &str) -> Result<(), String> {
+    let (_, warnings) = usable(key, json);
+    warnings.into_iter().next().map_or(Ok(()), Err)
 }

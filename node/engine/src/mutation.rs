@@ -9,6 +9,7 @@ pub(crate) mod advance_batch_operation;
 pub(crate) mod bootstrap;
 pub(crate) mod claim_queued_task;
 pub(crate) mod claim_task;
+mod create_api_key;
 pub(crate) mod create_schedule;
 pub(crate) mod delete_activity_execution;
 pub(crate) mod delete_namespace;
@@ -22,6 +23,7 @@ pub(crate) mod fire_due;
 mod fire_schedule_on_low_disk;
 pub(crate) mod handler;
 mod id_policy;
+mod load_config_file;
 mod new_run;
 pub(crate) mod operate_activities;
 mod operate_activities_once;
@@ -43,6 +45,7 @@ pub(crate) mod respond_activity_task_failed;
 pub(crate) mod respond_workflow_task_completed;
 pub(crate) mod respond_workflow_task_failed;
 pub(crate) mod return_task;
+mod revoke_api_key;
 pub(crate) mod scheduled_start;
 pub(crate) mod set_config;
 mod settings_size;
@@ -323,6 +326,23 @@ pub enum Mutation {
         request_id: String,
         selection: ActivitySelection,
         operation: ActivityOperation,
+    },
+    /// Stores an API key. The secret itself is never in the log.
+    CreateApiKey {
+        id: String,
+        secret_hash: [u8; 32],
+        owner: String,
+        roles: Vec<String>,
+        /// `None` if the key never expires.
+        lifetime: Option<Span>,
+    },
+    RevokeApiKey {
+        id: String,
+    },
+    /// Applies what has changed in the file of dynamic configuration since its last load.
+    LoadConfigFile {
+        /// All keys of the file, with their JSON values.
+        values: Vec<(String, String)>,
     },
 }
 

@@ -15,6 +15,7 @@ use steadfast_proto::temporal::replication::v1::ClusterReplicationConfig;
 
 /// Retention of the namespaces that a bootstrap creates.
 pub const RETENTION_DEFAULT: Span = Span::seconds(24 * 3600);
+/// The default of `system.namespaceMinRetentionLocal`.
 pub const RETENTION_MIN: Span = Span::seconds(3600);
 /// Name of the only cluster in replication configurations.
 pub const CLUSTER_NAME: &str = "active";
@@ -66,9 +67,12 @@ pub(crate) fn new_with_defaults(name: &str, id: String) -> Namespace {
 ///
 /// # Errors
 /// INVALID_ARGUMENT with Temporal's text.
-pub(crate) fn parse_retention(duration: Option<&prost_types::Duration>) -> Result<Span, Refusal> {
+pub(crate) fn parse_retention(
+    set: &WriteSet<'_>,
+    duration: Option<&prost_types::Duration>,
+) -> Result<Span, Refusal> {
     let span = Span::from_proto(duration);
-    if span < RETENTION_MIN {
+    if span.is_zero() || span < set.limits_in("").retention_min {
         let text = "A valid retention period is not set on request.";
         return Err(Refusal::InvalidArgument(text.to_owned()));
     }

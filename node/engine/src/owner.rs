@@ -7,9 +7,11 @@
 use crate::activity_execution::ActivityExecution;
 use crate::execution::Execution;
 use crate::id::{ExecutionKind, RunRef};
+use crate::limits::NamespaceLimits;
 use crate::reply::Fault;
 use crate::tables::{Activity, DueKind, WriteSet, keys};
 use crate::time::Timestamp;
+use std::sync::Arc;
 use steadfast_proto::temporal::common::v1::{Payloads, Priority};
 use steadfast_proto::temporal::enums::v1::RetryState;
 use steadfast_proto::temporal::failure::v1::Failure;
@@ -57,6 +59,13 @@ pub(crate) trait Owner<'tables> {
 
     /// Records the end of an activity. Its due times and its queue entry are removed already.
     fn end_activity(&mut self, activity: &mut Activity, end: ActivityEnd) -> Result<(), Fault>;
+
+    /// Returns the limits of the owner's namespace.
+    fn limits(&self) -> Result<Arc<NamespaceLimits>, Fault> {
+        self.set()
+            .limits_by_number(self.reference().namespace)
+            .cloned()
+    }
 
     /// Adds an entry to the index of due times.
     fn add_due(&mut self, at: Timestamp, kind: DueKind) {

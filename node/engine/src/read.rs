@@ -4,6 +4,7 @@
 //! caller can yield in between.
 
 pub mod activity;
+pub mod api_key;
 pub mod batch;
 pub mod describe;
 pub mod history;

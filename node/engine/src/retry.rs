@@ -18,24 +18,56 @@ pub const MAXIMUM_INTERVAL_FACTOR: i64 = 100;
 /// A non-retryable type with this prefix names a time-out.
 pub const TIMEOUT_TYPE_PREFIX: &str = "TemporalTimeout:";
 
-/// A policy with each unset field filled in, as Temporal writes it into events.
+/// The values for the fields that a policy leaves unset.
+#[derive(Debug, Clone, Copy, PartialEq)]
+pub(crate) struct RetryDefaults {
+    pub(crate) initial_interval: Span,
+    pub(crate) backoff_coefficient: f64,
+    /// The longest interval, as a multiple of the first.
+    pub(crate) maximum_interval_factor: i64,
+    /// Zero means no limit.
+    pub(crate) maximum_attempts: i32,
+}
+
+impl Default for RetryDefaults {
+    fn default() -> Self {
+        Self {
+            initial_interval: INITIAL_INTERVAL,
+            backoff_coefficient: BACKOFF_COEFFICIENT,
+            maximum_interval_factor: MAXIMUM_INTERVAL_FACTOR,
+            maximum_attempts: 0,
+        }
+    }
+}
+
+impl RetryDefaults {
+    /// Returns a policy with each unset field filled in, as Temporal writes it into events.
+    pub(crate) fn fill(&self, policy: Option<&RetryPolicy>) -> RetryPolicy {
+        let mut policy = policy.cloned().unwrap_or_default();
+        let initial = policy.initial_interval.as_ref();
+        if initial.is_none_or(|interval| interval.seconds == 0 && interval.nanos == 0) {
+            policy.initial_interval = Some(self.initial_interval.to_proto());
+        }
+        if policy.backoff_coefficient == 0.0 {
+            policy.backoff_coefficient = self.backoff_coefficient;
+        }
+        let maximum = policy.maximum_interval.as_ref();
+        if maximum.is_none_or(|interval| interval.seconds == 0 && interval.nanos == 0) {
+            let initial = Span::from_proto(policy.initial_interval.as_ref());
+            let maximum = Span(initial.0.saturating_mul(self.maximum_interval_factor));
+            policy.maximum_interval = Some(maximum.to_proto());
+        }
+        if policy.maximum_attempts == 0 {
+            policy.maximum_attempts = self.maximum_attempts;
+        }
+        policy
+    }
+}
+
+/// Returns a policy with Temporal's own defaults, whatever the configuration says.
 #[must_use]
 pub fn with_defaults(policy: Option<&RetryPolicy>) -> RetryPolicy {
-    let mut policy = policy.cloned().unwrap_or_default();
-    let initial = policy.initial_interval.as_ref();
-    if initial.is_none_or(|interval| interval.seconds == 0 && interval.nanos == 0) {
-        policy.initial_interval = Some(INITIAL_INTERVAL.to_proto());
-    }
-    if policy.backoff_coefficient == 0.0 {
-        policy.backoff_coefficient = BACKOFF_COEFFICIENT;
-    }
-    let maximum = policy.maximum_interval.as_ref();
-    if maximum.is_none_or(|interval| interval.seconds == 0 && interval.nanos == 0) {
-        let initial = Span::from_proto(policy.initial_interval.as_ref());
-        let maximum = Span(initial.0.saturating_mul(MAXIMUM_INTERVAL_FACTOR));
-        policy.maximum_interval = Some(maximum.to_proto());
-    }
-    policy
+    RetryDefaults::default().fill(policy)
 }
 
 /// Checks a policy whose defaults are filled in.

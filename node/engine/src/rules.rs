@@ -4,6 +4,7 @@
 
 use crate::cron::ZoneData;
 use crate::id::WorkerVersion;
+use crate::reply::Refusal;
 use crate::tables::{Meta, WriteSet};
 use crate::time::Span;
 use steadfast_proto::temporal::common::v1::{Memo, SearchAttributes, WorkerVersionStamp};
@@ -148,6 +149,10 @@ rules! {
         "The search attribute `BuildIds` keeps the newest builds of a run.";
     CurrentRunBehindDeleted 3
         "The current run of an id is found behind any number of runs that are being deleted.";
+    ApiKeys 3
+        "The state holds API keys.";
+    ScopedConfig 3
+        "Dynamic configuration has values for one namespace or task queue, and can come from a file. It sets default retry policies, limits of search attributes, the minimum retention and rate limits.";
 }
 
 impl Meta {
@@ -174,6 +179,15 @@ impl WriteSet<'_> {
     /// Whether a rule is in force for this mutation.
     pub(crate) fn follows(&self, rule: Rule) -> bool {
         self.meta.follows(rule)
+    }
+
+    /// Refuses a mutation that comes before its rule.
+    pub(crate) fn require(&self, rule: Rule, what: &str) -> Result<(), Refusal> {
+        if self.follows(rule) {
+            return Ok(());
+        }
+        let text = format!("{what} needs engine version {}", rule.since());
+        Err(Refusal::FailedPrecondition(text))
     }
 
     /// The time zone data that schedules use.

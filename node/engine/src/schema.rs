@@ -127,6 +127,9 @@ impl Schema {
             }
             Mutation::Bootstrap { .. }
             | Mutation::SetConfig { .. }
+            | Mutation::LoadConfigFile { .. }
+            | Mutation::CreateApiKey { .. }
+            | Mutation::RevokeApiKey { .. }
             | Mutation::AddSearchAttributes { .. }
             | Mutation::DeleteWorkflowExecution(_)
             | Mutation::DeleteSlice(_)

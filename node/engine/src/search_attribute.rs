@@ -4,18 +4,32 @@ use crate::proto::Proto;
 use crate::read::visibility::{PREDEFINED_ATTRIBUTES, SYSTEM_ATTRIBUTES, parse_time};
 use crate::reply::Refusal;
 use crate::rules::Rule;
-use crate::tables::{Meta, Namespace};
+use crate::tables::{Meta, Namespace, WriteSet};
 use serde_json::Value;
 use std::collections::BTreeMap;
 use steadfast_proto::temporal::common::v1::{Payload, SearchAttributes};
 use steadfast_proto::temporal::enums::v1::IndexedValueType;
 
-/// Limits the attributes of one request (`limit.searchAttributes.number`).
-const NUMBER_MAX: usize = 100;
-/// Limits the bytes of one value.
-const VALUE_BYTES_MAX: usize = 2 * 1024;
-/// Limits the bytes of all names and values of one request.
-const TOTAL_BYTES_MAX: usize = 40 * 1024;
+/// Limits the search attributes of one request.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) struct SearchAttributeLimits {
+    /// `frontend.searchAttributesNumberOfKeysLimit`.
+    pub(crate) count_max: usize,
+    /// `frontend.searchAttributesSizeOfValueLimit`: the bytes of one value.
+    pub(crate) value_bytes_max: usize,
+    /// `frontend.searchAttributesTotalSizeLimit`: the bytes of all names and values.
+    pub(crate) total_bytes_max: usize,
+}
+
+impl Default for SearchAttributeLimits {
+    fn default() -> Self {
+        Self {
+            count_max: 100,
+            value_bytes_max: 2 * 1024,
+            total_bytes_max: 40 * 1024,
+        }
+    }
+}
 
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub(crate) enum SearchAttributeError {
@@ -31,36 +45,38 @@ pub(crate) enum SearchAttributeError {
 /// Checks attributes and adds the `type` metadata to each value, as Temporal writes them into
 /// events. Values that remove their attribute (see [`removes_attribute`]) stay in the result.
 pub(crate) fn normalise(
-    meta: &Meta,
+    set: &WriteSet<'_>,
     namespace: &Namespace,
     fields: &BTreeMap<String, Payload>,
 ) -> Result<BTreeMap<String, Payload>, SearchAttributeError> {
-    if fields.len() > NUMBER_MAX {
+    let limits = set.limits_in(&namespace.name).search_attributes;
+    if fields.len() > limits.count_max {
         let text = format!(
-            "number of search attributes {} exceeds limit {NUMBER_MAX}",
-            fields.len()
+            "number of search attributes {} exceeds limit {}",
+            fields.len(),
+            limits.count_max
         );
         return Err(SearchAttributeError::Invalid(text));
     }
     let mut typed = BTreeMap::new();
     for (name, payload) in fields {
         let value_type = type_of(namespace, name).map_err(SearchAttributeError::Invalid)?;
-        check_value(meta, name, value_type, payload).map_err(SearchAttributeError::Invalid)?;
+        check_value(&set.meta, name, value_type, payload).map_err(SearchAttributeError::Invalid)?;
         let mut payload = payload.clone();
         set_type(&mut payload, value_type);
         typed.insert(name.clone(), payload);
     }
-    check_sizes(fields).map_err(SearchAttributeError::TooLarge)?;
+    check_sizes(limits, fields).map_err(SearchAttributeError::TooLarge)?;
     Ok(typed)
 }
 
 /// As [`normalise`], but for a new run: leaves out values that remove their attribute.
 pub(crate) fn normalise_for_new_run(
-    meta: &Meta,
+    set: &WriteSet<'_>,
     namespace: &Namespace,
     fields: &BTreeMap<String, Payload>,
 ) -> Result<BTreeMap<String, Payload>, SearchAttributeError> {
-    let mut typed = normalise(meta, namespace, fields)?;
+    let mut typed = normalise(set, namespace, fields)?;
     typed.retain(|_, payload| !removes_attribute(payload));
     Ok(typed)
 }
@@ -70,14 +86,14 @@ pub(crate) fn normalise_for_new_run(
 /// # Errors
 /// INVALID_ARGUMENT with Temporal's text.
 pub(crate) fn stored(
-    meta: &Meta,
+    set: &WriteSet<'_>,
     namespace: &Namespace,
     given: Option<&SearchAttributes>,
 ) -> Result<BTreeMap<String, Proto<Payload>>, Refusal> {
     let Some(given) = given else {
         return Ok(BTreeMap::new());
     };
-    let typed = normalise_for_new_run(meta, namespace, &given.indexed_fields)
+    let typed = normalise_for_new_run(set, namespace, &given.indexed_fields)
         .map_err(|error| Refusal::InvalidArgument(error.to_string()))?;
     let typed = typed.into_iter();
     Ok(typed
@@ -110,7 +126,7 @@ fn wrap_plain_string(namespace: &Namespace, name: &str, payload: &mut Payload) {
 
 /// As [`normalise_for_new_run`], for a child or the next run of a run that has the attributes `own`.
 pub(crate) fn normalise_passed_on(
-    meta: &Meta,
+    set: &WriteSet<'_>,
     namespace: &Namespace,
     own: &BTreeMap<String, Proto<Payload>>,
     fields: &BTreeMap<String, Payload>,
@@ -118,11 +134,11 @@ pub(crate) fn normalise_passed_on(
     let mut fields = fields.clone();
     for (name, payload) in &mut fields {
         let is_own = own.get(name).is_some_and(|own| own.data == payload.data);
-        if is_own && meta.follows(Rule::ListsRefuseStrings) {
+        if is_own && set.follows(Rule::ListsRefuseStrings) {
             wrap_plain_string(namespace, name, payload);
         }
     }
-    normalise_for_new_run(meta, namespace, &fields)
+    normalise_for_new_run(set, namespace, &fields)
 }
 
 /// Applies [`wrap_plain_string`] to the attributes of a start that was accepted earlier.
@@ -236,20 +252,24 @@ fn fits_scalar(value: &Value, value_type: IndexedValueType) -> bool {
     }
 }
 
-fn check_sizes(fields: &BTreeMap<String, Payload>) -> Result<(), String> {
+fn check_sizes(
+    limits: SearchAttributeLimits,
+    fields: &BTreeMap<String, Payload>,
+) -> Result<(), String> {
+    let (value_max, total_max) = (limits.value_bytes_max, limits.total_bytes_max);
     let mut total = 0_usize;
     for (name, payload) in fields {
         let size = payload.data.len();
-        if size > VALUE_BYTES_MAX {
+        if size > value_max {
             return Err(format!(
-                "search attribute {name} value size {size} exceeds size limit {VALUE_BYTES_MAX}"
+                "search attribute {name} value size {size} exceeds size limit {value_max}"
             ));
         }
         total = total.saturating_add(name.len()).saturating_add(size);
     }
-    if total > TOTAL_BYTES_MAX {
+    if total > total_max {
         return Err(format!(
-            "total size of search attributes {total} exceeds size limit {TOTAL_BYTES_MAX}"
+            "total size of search attributes {total} exceeds size limit {total_max}"
         ));
     }
     Ok(())
@@ -320,6 +340,7 @@ fn go_number(number: f64) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::read::memory::Memory;
 
     fn namespace() -> Namespace {
         let mut namespace = crate::namespace::new_with_defaults("shop", String::new());
@@ -335,11 +356,12 @@ mod tests {
         namespace
     }
 
-    fn meta(engine_version: u32) -> Meta {
-        Meta {
-            engine_version,
-            ..Meta::default()
-        }
+    static EMPTY: Memory = Memory(BTreeMap::new());
+
+    fn set(engine_version: u32) -> WriteSet<'static> {
+        let mut set = WriteSet::new(&EMPTY, crate::Timestamp(0), [0; 16], Vec::new()).unwrap();
+        set.meta.engine_version = engine_version;
+        set
     }
 
     fn one(name: &str, json: &str) -> BTreeMap<String, Payload> {
@@ -354,7 +376,7 @@ mod tests {
     }
 
     fn text(name: &str, json: &str) -> String {
-        match normalise(&meta(3), &namespace(), &one(name, json)) {
+        match normalise(&set(3), &namespace(), &one(name, json)) {
             Ok(typed) => String::from_utf8_lossy(&typed[name].metadata["type"]).into_owned(),
             Err(error) => error.to_string(),
         }
@@ -381,7 +403,7 @@ mod tests {
 
     #[test]
     fn a_list_refuses_a_plain_string_from_version_3_on() {
-        assert!(normalise(&meta(2), &namespace(), &one("Tags", "\"a\"")).is_ok());
+        assert!(normalise(&set(2), &namespace(), &one("Tags", "\"a\"")).is_ok());
         let refused = "invalid value for search attribute Tags of type KeywordList: a";
         assert_eq!(text("Tags", "\"a\""), refused);
     }
@@ -393,7 +415,7 @@ mod tests {
             Proto(one("Tags", "\"a\"")["Tags"].clone()),
         )]
         .into();
-        let pass = |json| normalise_passed_on(&meta(3), &namespace(), &own, &one("Tags", json));
+        let pass = |json| normalise_passed_on(&set(3), &namespace(), &own, &one("Tags", json));
         assert_eq!(pass("\"a\"").unwrap()["Tags"].data, "[\"a\"]");
         assert!(pass("\"b\"").is_err());
     }
@@ -418,7 +440,7 @@ mod tests {
     fn null_and_empty_lists_unset() {
         for json in ["null", "[]"] {
             assert!(
-                normalise_for_new_run(&meta(3), &namespace(), &one("Tags", json))
+                normalise_for_new_run(&set(3), &namespace(), &one("Tags", json))
                     .unwrap()
                     .is_empty()
             );

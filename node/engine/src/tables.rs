@@ -6,6 +6,7 @@
 
 mod activity;
 mod activity_run;
+mod api_key;
 mod batch;
 mod capacity;
 mod child;
@@ -15,6 +16,7 @@ mod execution_count;
 mod external;
 mod history;
 mod key;
+mod limits_in_force;
 mod meta;
 mod namespace;
 mod outbox;
@@ -33,6 +35,7 @@ mod write_set;
 
 pub use activity::{Activity, ActivityFields, ActivityState, PauseFields};
 pub use activity_run::{ActivityRun, EndRequest};
+pub use api_key::ApiKey;
 pub use batch::{BatchJob, BatchProgress};
 pub(crate) use capacity::RECORDS_FULL;
 pub use capacity::{KEY_BYTES_MAX, RECORD_BYTES_MAX};
@@ -71,6 +74,7 @@ pub use write_set::{Changes, WriteSet};
 /// Key constructors, by family.
 pub mod keys {
     pub use super::activity::{activity_by_id_key, activity_key, activity_prefix};
+    pub use super::api_key::{api_key_key, api_key_prefix};
     pub use super::batch::batch_progress_key;
     pub use super::child::{child_key, child_prefix};
     pub use super::closed_queue::{closed_queue_key, closed_queue_prefix};
@@ -84,7 +88,7 @@ pub mod keys {
         history_prefix,
     };
     pub use super::key::{execution_prefix, key_after, prefix_end, run_number_of_key};
-    pub use super::meta::{SETTINGS, config_key, index_progress_key, meta_key};
+    pub use super::meta::{SETTINGS, config_file_key, config_key, index_progress_key, meta_key};
     pub use super::namespace::{namespace_key, namespace_name_key, namespace_prefix};
     pub use super::outbox::{message_key, message_of_key, message_ref, outbox_prefix};
     pub use super::posting::{index_prefix, posting_key, postings_prefix, row_of_posting};
@@ -111,6 +115,7 @@ use bytes::Bytes;
 use prost::{DecodeError, Message as _};
 use serde::de::Error as _;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use steadfast_proto::temporal::taskqueue::v1::TaskQueueConfig;
 
@@ -203,6 +208,10 @@ pub enum Record {
     ExecutionCount(u64),
     /// An entry of the index of quarantined executions.
     Quarantine(RunRef),
+    /// An API key, by id.
+    ApiKey(Box<ApiKey>),
+    /// The keys and JSON values of the file of dynamic configuration, as it was last loaded.
+    ConfigFile(BTreeMap<String, String>),
 }
 
 impl Record {
@@ -239,7 +248,9 @@ impl Record {
             | Self::Posting
             | Self::IndexProgress(_)
             | Self::ExecutionCount(_)
-            | Self::Quarantine(_) => Vec::new(),
+            | Self::Quarantine(_)
+            | Self::ApiKey(_)
+            | Self::ConfigFile(_) => Vec::new(),
         }
     }
 

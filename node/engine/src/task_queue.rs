@@ -112,7 +112,7 @@ pub fn take_reservation(
         return Ok(None);
     };
     if let Some((key, first)) = first_entry(set, queue)?
-        && set.now.since(first.queued_at) >= set.limits().backlog_negligible_age
+        && set.now.since(first.queued_at) >= set.backlog_negligible_age(queue)?
         && parts_of_number(sequence_of(&key)?).0 <= priority::key(priority)
     {
         return Ok(None);

@@ -38,7 +38,8 @@ impl<'request> Opening<'request> {
         request: &'request StartActivityExecutionRequest,
     ) -> Result<Self, Refusal> {
         let invalid = Refusal::InvalidArgument;
-        let retry_policy = retry::with_defaults(request.retry_policy.as_ref());
+        let defaults = set.limits_in(&namespace.name).activity_retry;
+        let retry_policy = defaults.fill(request.retry_policy.as_ref());
         retry::validate(&retry_policy).map_err(invalid)?;
         let given = GivenTimeouts {
             schedule_to_close: request.schedule_to_close_timeout.as_ref(),
@@ -52,7 +53,7 @@ impl<'request> Opening<'request> {
             .derive(Span::ZERO, &request.activity_id, name)
             .map_err(invalid)?;
         let search_attributes =
-            search_attribute::stored(&set.meta, namespace, request.search_attributes.as_ref())?;
+            search_attribute::stored(set, namespace, request.search_attributes.as_ref())?;
         let queue = request.task_queue.clone().unwrap_or_default();
         let scheduled = ActivityTaskScheduledEventAttributes {
             activity_id: request.activity_id.clone(),

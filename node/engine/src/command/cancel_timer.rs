@@ -23,7 +23,7 @@ pub(super) fn apply(
         let text = "TimerId is not set on CancelTimerCommand.";
         return Err(CommandError::bad(Cause::BadCancelTimerAttributes, text));
     }
-    let (length, limit) = (timer_id.len(), execution.set.limits().id_length_max);
+    let (length, limit) = (timer_id.len(), execution.limits.id_length_max);
     if length > usize::try_from(limit).unwrap_or(usize::MAX)
         && execution.set.follows(Rule::LengthsInCommands)
     {

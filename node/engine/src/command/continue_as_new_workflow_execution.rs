@@ -163,7 +163,7 @@ fn check(
         "WorkflowType={type_name} TaskQueue=name:{queue_name:?} kind:TASK_QUEUE_KIND_NORMAL"
     );
     let cause = Cause::BadContinueAsNewAttributes;
-    let limits = execution.set.limits();
+    let limits = &execution.limits;
     let limit = limits.id_length_max;
     if type_name.len() > usize::try_from(limit).unwrap_or(usize::MAX) {
         let length = type_name.len();
@@ -195,7 +195,7 @@ fn check(
     let policy = attributes
         .retry_policy
         .as_ref()
-        .map(|policy| retry::with_defaults(Some(policy)));
+        .map(|policy| limits.workflow_retry.fill(Some(policy)));
     if let Some(policy) = &policy
         && let Err(error) = retry::validate(policy)
     {
@@ -224,9 +224,9 @@ fn typed_search_attributes(
         return Ok(None);
     };
     let cause = Cause::BadSearchAttributes;
-    let (meta, own) = (&execution.set.meta, &execution.run.search_attributes);
+    let (set, own) = (&*execution.set, &execution.run.search_attributes);
     match search_attribute::normalise_passed_on(
-        meta,
+        set,
         completion.namespace,
         own,
         &given.indexed_fields,

@@ -42,7 +42,7 @@ pub(super) fn apply(
         size -= replaced.map_or(0, |value| name.len() + value.encoded_len());
     }
     completion.memo_bytes = Some(size);
-    if u64::try_from(size).unwrap_or(u64::MAX) > execution.set.limits().memo_bytes_max {
+    if u64::try_from(size).unwrap_or(u64::MAX) > execution.limits.memo_bytes_max {
         let text = "ModifyWorkflowPropertiesCommandAttributes. Memo exceeds size limit.";
         return Err(CommandError::too_large(cause, text));
     }

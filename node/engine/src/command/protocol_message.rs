@@ -66,7 +66,7 @@ fn apply_message(
     };
     let name = body.type_url.rsplit('/').next().unwrap_or_default();
     let (protocol, kind) = name.rsplit_once('.').unwrap_or(("", name));
-    if execution.set.limits().exceeds_blob(body.encoded_len()) {
+    if execution.limits.exceeds_blob(body.encoded_len()) {
         let text = format!("Message type {kind} exceeds size limit.");
         return Err(CommandError::too_large(CAUSE, text));
     }

@@ -19,10 +19,7 @@ pub(super) fn apply(
         let text = "MarkerName is not set on RecordMarkerCommand.";
         return Err(CommandError::bad(cause, text));
     }
-    let (length, limit) = (
-        attributes.marker_name.len(),
-        execution.set.limits().id_length_max,
-    );
+    let (length, limit) = (attributes.marker_name.len(), execution.limits.id_length_max);
     if length > usize::try_from(limit).unwrap_or(usize::MAX) {
         let text = format!(
             "MarkerName on RecordMarkerCommand exceeds length limit. MarkerName={} Length={length} Limit={limit}",

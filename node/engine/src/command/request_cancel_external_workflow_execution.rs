@@ -25,7 +25,7 @@ pub(super) fn apply(
 ) -> Result<(), CommandError> {
     let cause = Cause::BadRequestCancelExternalWorkflowExecutionAttributes;
     let namespace = target_namespace(execution, completion, &attributes.namespace, cause)?;
-    let limits = execution.set.limits();
+    let limits = &execution.limits;
     let (limit, pending_max) = (limits.id_length_max, limits.pending_cancel_requests_max);
     check(&attributes, completion, limit).map_err(|text| CommandError::bad(cause, text))?;
     let pending = execution.run.pending_cancel_requests;

@@ -27,18 +27,18 @@ pub(super) fn apply(
     head: CommandHead,
 ) -> Result<(), CommandError> {
     let cause = Cause::BadScheduleActivityAttributes;
-    let limits = execution.set.limits();
+    let limits = &execution.limits;
     let pending_max = limits.pending_activities_max;
     let eager = attributes.request_eager_execution && limits.eager_activities;
     check_names(&attributes, limits).map_err(|text| CommandError::bad(cause, text))?;
-    let retry_policy = retry::with_defaults(attributes.retry_policy.as_ref());
+    let retry_policy = limits.activity_retry.fill(attributes.retry_policy.as_ref());
     retry::validate(&retry_policy).map_err(|text| CommandError::bad(cause, text))?;
     priority::validate(attributes.priority.as_ref())
         .map_err(|text| CommandError::bad(cause, format!("invalid priorities: {text}")))?;
     let timeouts = derive_timeouts(&attributes, execution.run.times.run_timeout)
         .map_err(|text| CommandError::bad(cause, text))?;
     let bytes = attributes.input.as_ref().map_or(0, Message::encoded_len);
-    if execution.set.limits().exceeds_blob(bytes) {
+    if execution.limits.exceeds_blob(bytes) {
         let text = "ScheduleActivityTaskCommandAttributes.Input exceeds size limit.";
         return Err(CommandError::too_large(cause, text));
     }

@@ -27,7 +27,7 @@ pub(super) fn apply(
 ) -> Result<(), CommandError> {
     let cause = Cause::BadSignalWorkflowExecutionAttributes;
     let namespace = target_namespace(execution, completion, &attributes.namespace, cause)?;
-    let limits = execution.set.limits();
+    let limits = &execution.limits;
     let (limit, pending_max) = (limits.id_length_max, limits.pending_signals_max);
     let checks_name_length = !execution.set.follows(Rule::LengthsInCommands);
     check(&attributes, limit, checks_name_length).map_err(|text| CommandError::bad(cause, text))?;

@@ -40,7 +40,7 @@ pub(super) fn apply(
     check_sizes(execution, &attributes)?;
     let (pending, pending_max) = (
         execution.run.pending_children,
-        execution.set.limits().pending_children_max,
+        execution.limits.pending_children_max,
     );
     if pending >= pending_max {
         let text = format!(
@@ -149,7 +149,7 @@ fn check(
     namespace: &Namespace,
     attributes: &StartChildWorkflowExecutionCommandAttributes,
 ) -> Result<Option<RetryPolicy>, CommandError> {
-    let limit = execution.set.limits().id_length_max;
+    let limit = execution.limits.id_length_max;
     check_names(namespace, attributes, limit).map_err(|text| CommandError::bad(CAUSE, text))?;
     let context = describe_child(namespace, attributes);
     let bad = |text: String| CommandError::bad(CAUSE, format!("{text}. {context}"));
@@ -166,10 +166,11 @@ fn check(
             return Err(bad(format!("Invalid {name} {text}")));
         }
     }
+    let defaults = execution.set.limits_in(&namespace.name).workflow_retry;
     let policy = attributes
         .retry_policy
         .as_ref()
-        .map(|policy| retry::with_defaults(Some(policy)));
+        .map(|policy| defaults.fill(Some(policy)));
     if let Some(Err(error)) = policy.as_ref().map(retry::validate) {
         let text = "invalid WorkflowRetryPolicy on StartChildWorkflowExecutionCommand";
         return Err(bad(format!("{text}: {error}")));
@@ -244,7 +245,7 @@ fn check_sizes(
     let text = "StartChildWorkflowExecutionCommandAttributes. Input exceeds size limit.";
     super::check_blob(execution, size, CAUSE, text)?;
     let size = attributes.memo.as_ref().map_or(0, Message::encoded_len);
-    if u64::try_from(size).unwrap_or(u64::MAX) > execution.set.limits().memo_bytes_max {
+    if u64::try_from(size).unwrap_or(u64::MAX) > execution.limits.memo_bytes_max {
         let text = "StartChildWorkflowExecutionCommandAttributes.Memo exceeds size limit.";
         return Err(CommandError::too_large(CAUSE, text));
     }
@@ -260,8 +261,8 @@ fn typed_search_attributes(
         return Ok(None);
     };
     let cause = Cause::BadSearchAttributes;
-    let (meta, own) = (&execution.set.meta, &execution.run.search_attributes);
-    match search_attribute::normalise_passed_on(meta, namespace, own, &given.indexed_fields) {
+    let (set, own) = (&*execution.set, &execution.run.search_attributes);
+    match search_attribute::normalise_passed_on(set, namespace, own, &given.indexed_fields) {
         Ok(indexed_fields) => Ok(Some(SearchAttributes { indexed_fields })),
         Err(SearchAttributeError::TooLarge(text)) => Err(CommandError::too_large(cause, text)),
         Err(SearchAttributeError::Invalid(text)) if text.starts_with("invalid value") => {

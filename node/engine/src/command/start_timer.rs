@@ -23,7 +23,7 @@ pub(super) fn apply(
     if timer_id.is_empty() {
         return bad("TimerId is not set on StartTimerCommand.".to_owned());
     }
-    let (length, limit) = (timer_id.len(), execution.set.limits().id_length_max);
+    let (length, limit) = (timer_id.len(), execution.limits.id_length_max);
     if length > usize::try_from(limit).unwrap_or(usize::MAX) {
         return bad(format!(
             "TimerId on StartTimerCommand exceeds length limit. TimerId={timer_id} Length={length} Limit={limit}"

@@ -18,7 +18,7 @@ pub(super) fn target_namespace(
         return Ok(completion.namespace.clone());
     }
     let target = namespace_of(execution.set, name)?;
-    if !execution.set.limits().cross_namespace_commands {
+    if !execution.limits.cross_namespace_commands {
         let text = "cross namespace commands are not allowed";
         return Err(CommandError::bad(cause, text));
     }

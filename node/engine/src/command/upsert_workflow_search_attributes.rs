@@ -27,8 +27,8 @@ pub(super) fn apply(
         let text = "IndexedFields is not set on UpsertWorkflowSearchAttributesCommand.";
         return Err(CommandError::bad(cause, text));
     }
-    let (meta, namespace) = (&execution.set.meta, completion.namespace);
-    let typed = match search_attribute::normalise(meta, namespace, &given.indexed_fields) {
+    let (set, namespace) = (&*execution.set, completion.namespace);
+    let typed = match search_attribute::normalise(set, namespace, &given.indexed_fields) {
         Ok(typed) => typed,
         Err(SearchAttributeError::Invalid(text)) => return Err(CommandError::bad(cause, text)),
         Err(SearchAttributeError::TooLarge(text)) => {

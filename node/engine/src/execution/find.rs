@@ -61,7 +61,7 @@ impl<'set, 'tables> Execution<'set, 'tables> {
         let (workflow_id, run_id) = (&target.workflow_id, &target.run_id);
         let run = read::resolve(&*set, namespace.number, workflow_id, run_id)??;
         let run = Box::new((*run).clone());
-        Ok(Self::new(set, run))
+        Ok(Self::new(set, run)?)
     }
 
     /// Refuses a run that is quarantined.

@@ -13,9 +13,9 @@ impl Execution<'_, '_> {
     /// Fails the started workflow task when the buffer is full, so that the events get their ids.
     pub(super) fn check_buffer_limit(&mut self) -> Result<(), Fault> {
         // An older engine version accepted larger values in the configuration.
-        let most = self.set.limits().buffered_events_max;
+        let most = self.limits.buffered_events_max;
         let full = self.run.buffered_count > most.min(BUFFERED_EVENTS_MAX.into())
-            || self.run.buffered_bytes > self.set.limits().buffered_bytes_max;
+            || self.run.buffered_bytes > self.limits.buffered_bytes_max;
         if !self.buffered_here || !full || !self.has_started_workflow_task() {
             return Ok(());
         }
@@ -59,7 +59,7 @@ impl Execution<'_, '_> {
     /// Returns why the history would be too long with `more` additional events. As in Temporal, the
     /// count includes the events of this change, the size does not.
     fn find_exceeded_limit(&self, more: i64) -> Option<&'static str> {
-        let limits = self.set.limits();
+        let limits = &self.limits;
         if self.run.history_bytes > limits.history_bytes_max {
             Some("Workflow history size exceeds limit.")
         } else if self.run.next_event_id - 1 + more > limits.history_count_max {

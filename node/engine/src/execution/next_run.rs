@@ -34,7 +34,7 @@ impl NextRun {
 
     /// Opens the run, with its first workflow task when there is no back-off.
     pub fn open(self, set: &mut WriteSet<'_>) -> Result<(), Fault> {
-        let mut execution = Execution::open(set, self.opening);
+        let mut execution = Execution::open(set, self.opening)?;
         if let Some(identity) = self.canceled_by {
             // The back-off stays, so that a workflow which ignores the request does not spin.
             execution.run.cancel_requested = true;
@@ -254,7 +254,7 @@ impl Execution<'_, '_> {
     /// apart.
     pub(crate) fn extend_backoff(&self, backoff: Span) -> Span {
         let lifetime = self.set.now.since(self.run.times.started_at);
-        let least = self.set.limits().workflow_id_reuse_interval;
+        let least = self.limits.workflow_id_reuse_interval;
         backoff.max(Span((least.0 - lifetime.0).max(0)))
     }
 }

@@ -5,6 +5,7 @@ use super::{DEFAULT_TASK_TIMEOUT, Execution, TASK_TIMEOUT_MAX};
 use crate::event::{Attributes, NewEvent};
 use crate::id::RunRef;
 use crate::proto::Proto;
+use crate::reply::Fault;
 use crate::rules::Rule;
 use crate::tables::{
     BranchPart, DueKind, ParentRef, RetryState, Run, RunFields, RunTimes, ScheduleRef,
@@ -71,10 +72,10 @@ pub(crate) fn new_run_id(set: &mut WriteSet<'_>) -> (u64, String) {
 impl<'set, 'tables> Execution<'set, 'tables> {
     /// Opens a new run and adds its started event. The caller schedules the first workflow task, after
     /// a signal that comes with the start: [`Execution::schedule_first_workflow_task`].
-    pub fn open(set: &'set mut WriteSet<'tables>, opening: Opening) -> Self {
+    pub fn open(set: &'set mut WriteSet<'tables>, opening: Opening) -> Result<Self, Fault> {
         let keeps_links = set.follows(Rule::LinksOfNextRuns);
         let run = Box::new(new_run(&opening, set.now, keeps_links));
-        let mut execution = Self::new(set, run);
+        let mut execution = Self::new(set, run)?;
         execution.is_new = true;
         let mut started = NewEvent::from(Attributes::WorkflowExecutionStartedEventAttributes(
             opening.started,
@@ -97,7 +98,7 @@ impl<'set, 'tables> Execution<'set, 'tables> {
         if execution.run.first_task_pending {
             execution.add_due(times.execution_at, DueKind::FirstWorkflowTask);
         }
-        execution
+        Ok(execution)
     }
 
     /// Ends the wait for the first workflow task, when there is one, and schedules it.

@@ -141,7 +141,7 @@ impl<'set, 'tables> Execution<'set, 'tables> {
             times.run_expires_at = times.run_expires_at.min(times.execution_expires_at);
         }
         let times = run.times;
-        let mut execution = Self::new(set, run);
+        let mut execution = Self::new(set, run)?;
         execution.is_new = true;
         execution.record_branch_uses();
         execution.remember_request(&opening.request_id, EventType::WorkflowExecutionStarted, 1);

@@ -96,7 +96,7 @@ impl Execution<'_, '_> {
 
     /// Refuses a new update when the run has too many updates or their requests are too large.
     pub(crate) fn check_update_limits(&self, request: &Request) -> Result<(), Refusal> {
-        let (limits, counts) = (self.set.limits(), self.run.updates);
+        let (limits, counts) = (&self.limits, self.run.updates);
         let exhausted = |message: String| Refusal::ResourceExhausted {
             cause: ResourceExhaustedCause::ConcurrentLimit.into(),
             scope: ResourceExhaustedScope::Namespace.into(),
@@ -119,7 +119,7 @@ impl Execution<'_, '_> {
     }
 
     fn check_total_updates(&self) -> Result<(), Refusal> {
-        let (max, counts) = (self.set.limits().updates_max, self.run.updates);
+        let (max, counts) = (self.limits.updates_max, self.run.updates);
         if counts.open.saturating_add(counts.completed) < max {
             return Ok(());
         }

@@ -282,7 +282,7 @@ impl Execution<'_, '_> {
         identity.clone_into(&mut task.identity);
         task.poll = poll;
         task.history_bytes = self.history_bytes();
-        let limits = self.set.limits();
+        let limits = &self.limits;
         let reasons = events::continue_as_new_reasons(limits, &self.run, task.history_bytes);
         task.suggest_continue_as_new = !reasons.is_empty();
         self.run.added.started_by = version;
@@ -292,7 +292,7 @@ impl Execution<'_, '_> {
         let stored_until;
         let tail = match task.kind {
             WorkflowTaskKind::Normal => {
-                let started = events::started(self.set.limits(), &self.run, &task);
+                let started = events::started(&self.limits, &self.run, &task);
                 task.started_event_id = self.add_event(started);
                 self.run.added.started_by = None;
                 self.run.added.started_reasons.clear();
@@ -339,7 +339,7 @@ impl Execution<'_, '_> {
 
     /// The scheduled and started events of a task that are not in the history.
     fn virtual_events(&self, task: &WorkflowTask) -> Vec<HistoryEvent> {
-        events::unwritten(self.set.limits(), &self.run, task)
+        events::unwritten(&self.limits, &self.run, task)
     }
 
     fn build_assigned_task(

@@ -25,9 +25,9 @@ impl Handler for CreateSchedule<'_> {
         let Self(request) = *self;
         let namespace = namespace_of(set, &request.namespace)?;
         let definition = Definition::new(set, &namespace, request.schedule.as_ref())?;
-        check_memo(set, request.memo.as_ref())?;
+        check_memo(set.limits_in(&namespace.name), request.memo.as_ref())?;
         let search_attributes =
-            search_attribute::stored(&set.meta, &namespace, request.search_attributes.as_ref())?;
+            search_attribute::stored(set, &namespace, request.search_attributes.as_ref())?;
         if let Some(existing) = newest_schedule(&*set, namespace.number, &request.schedule_id)? {
             let is_same = existing.create_request_id == request.request_id;
             if is_same && !request.request_id.is_empty() {

@@ -53,7 +53,7 @@ impl Handler for ExecuteMultiOperation<'_> {
                 if let Some(run) = terminate {
                     super::id_policy::terminate_existing(set, &run, &new_run.run_id)?;
                 }
-                let mut execution = open_new_run(set, new_run);
+                let mut execution = open_new_run(set, new_run)?;
                 admit_with_start(&mut execution, start, update)?;
                 execution.schedule_workflow_task()?;
                 let started = started_reply(&execution, &namespace, true, None);

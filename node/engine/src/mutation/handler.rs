@@ -165,4 +165,7 @@ handlers! {
     release_run::ReleaseRun(run)
     fire_schedule_on_low_disk::FireScheduleOnLowDisk(key)
     operate_activities_once::OperateActivitiesOnce { request_id, selection, operation }
+    create_api_key::CreateApiKey { id, secret_hash, owner, roles, lifetime }
+    revoke_api_key::RevokeApiKey { id }
+    load_config_file::LoadConfigFile { values }
 }

@@ -3,10 +3,10 @@
 use crate::cron::{Cron, CronError};
 use crate::execution::{Execution, Opening, child, new_run_id, start_timeouts};
 use crate::id::RunRef;
-use crate::reply::{Refusal, Stop};
+use crate::reply::{Fault, Refusal, Stop};
 use crate::retry;
 use crate::search_attribute;
-use crate::tables::{Namespace, ParentRef, ScheduleRef, StartChild, WriteSet};
+use crate::tables::{Limits, Namespace, ParentRef, ScheduleRef, StartChild, WriteSet};
 use crate::time::Span;
 use prost::Message;
 use steadfast_proto::temporal::common::v1::{Link, Memo, SearchAttributes};
@@ -29,7 +29,7 @@ pub(super) struct NewRun {
 pub(super) fn open_new_run<'set, 'tables>(
     set: &'set mut WriteSet<'tables>,
     new_run: NewRun,
-) -> Execution<'set, 'tables> {
+) -> Result<Execution<'set, 'tables>, Fault> {
     Execution::open(set, new_run.opening)
 }
 
@@ -160,7 +160,8 @@ impl NewRun {
         request: Request<'_>,
         mut started: WorkflowExecutionStartedEventAttributes,
     ) -> Result<Self, Stop> {
-        check_sizes(set, &started)?;
+        let limits = set.limits_in(&namespace.name);
+        check_sizes(limits, &started)?;
         started.memo = set.memo_for_event(started.memo.take());
         fill_in_timeouts(set, &mut started);
         let name = started.task_queue.take().unwrap_or_default().name;
@@ -171,7 +172,7 @@ impl NewRun {
             normal_name: String::new(),
         });
         if let Some(policy) = started.retry_policy.take() {
-            let policy = retry::with_defaults(Some(&policy));
+            let policy = limits.workflow_retry.fill(Some(&policy));
             retry::validate(&policy).map_err(Refusal::InvalidArgument)?;
             started.retry_policy = Some(policy);
         }
@@ -179,9 +180,8 @@ impl NewRun {
             && !given.indexed_fields.is_empty()
         {
             let fields = &given.indexed_fields;
-            let indexed_fields =
-                search_attribute::normalise_for_new_run(&set.meta, namespace, fields)
-                    .map_err(|error| Refusal::InvalidArgument(error.to_string()))?;
+            let indexed_fields = search_attribute::normalise_for_new_run(set, namespace, fields)
+                .map_err(|error| Refusal::InvalidArgument(error.to_string()))?;
             started.search_attributes = Some(SearchAttributes { indexed_fields });
         }
         let mut backoff = request.start_delay;
@@ -190,7 +190,7 @@ impl NewRun {
             started.initiator = ContinueAsNewInitiator::CronSchedule.into();
         }
         started.first_workflow_task_backoff = set.timeout_to_proto(backoff, true);
-        let eager = request.eager && set.limits().eager_start;
+        let eager = request.eager && limits.eager_start;
         started.eager_execution_accepted = eager && backoff.is_zero();
         started.attempt = 1;
         request.workflow_id.clone_into(&mut started.workflow_id);
@@ -231,17 +231,20 @@ fn first_cron_backoff(set: &WriteSet<'_>, schedule: &str) -> Result<Span, Refusa
 }
 
 fn check_sizes(
-    set: &WriteSet<'_>,
+    limits: &Limits,
     started: &WorkflowExecutionStartedEventAttributes,
 ) -> Result<(), Refusal> {
-    check_blob(set, started.input.as_ref().map_or(0, Message::encoded_len))?;
-    check_memo(set, started.memo.as_ref())
+    check_blob(
+        limits,
+        started.input.as_ref().map_or(0, Message::encoded_len),
+    )?;
+    check_memo(limits, started.memo.as_ref())
 }
 
 /// Refuses a memo over the limit.
-pub(super) fn check_memo(set: &WriteSet<'_>, memo: Option<&Memo>) -> Result<(), Refusal> {
+pub(super) fn check_memo(limits: &Limits, memo: Option<&Memo>) -> Result<(), Refusal> {
     let memo = memo.map_or(0, Message::encoded_len);
-    if u64::try_from(memo).unwrap_or(u64::MAX) > set.limits().memo_bytes_max {
+    if u64::try_from(memo).unwrap_or(u64::MAX) > limits.memo_bytes_max {
         return Err(Refusal::InvalidArgument(
             "Memo size exceeds limit.".to_owned(),
         ));
@@ -250,8 +253,8 @@ pub(super) fn check_memo(set: &WriteSet<'_>, memo: Option<&Memo>) -> Result<(), 
 }
 
 /// Refuses a value over the blob limit.
-pub(super) fn check_blob(set: &WriteSet<'_>, size: usize) -> Result<(), Refusal> {
-    if u64::try_from(size).unwrap_or(u64::MAX) > set.limits().blob_bytes_max {
+pub(super) fn check_blob(limits: &Limits, size: usize) -> Result<(), Refusal> {
+    if u64::try_from(size).unwrap_or(u64::MAX) > limits.blob_bytes_max {
         return Err(Refusal::InvalidArgument(
             "Blob data size exceeds limit.".to_owned(),
         ));

@@ -26,7 +26,7 @@ impl Handler for RecordActivityTaskHeartbeat<'_> {
         let bytes = request.details.as_ref().map_or(0, Message::encoded_len);
         let found = activity::find(set, target)?;
         found.require_started()?;
-        if found.owner.set().limits().exceeds_blob(bytes) {
+        if found.owner.limits()?.exceeds_blob(bytes) {
             let text = "Heartbeat details exceed size limit.";
             fail_oversize(found, text, &request.identity)?;
             return Ok(Reply::Heartbeat {

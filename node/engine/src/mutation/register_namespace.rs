@@ -28,7 +28,7 @@ impl Handler for RegisterNamespace<'_> {
             return Err(Refusal::InvalidArgument(text.to_owned()).into());
         }
         let retention = request.workflow_execution_retention_period.as_ref();
-        let retention = namespace::parse_retention(retention)?;
+        let retention = namespace::parse_retention(set, retention)?;
         namespace::check_clusters(&request.active_cluster_name, &request.clusters)?;
         let mut new = namespace::new_with_defaults(&request.namespace, id.to_owned());
         new.description.clone_from(&request.description);

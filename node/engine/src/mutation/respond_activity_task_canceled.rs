@@ -25,7 +25,7 @@ impl Handler for RespondActivityTaskCanceled<'_> {
         let bytes = request.details.as_ref().map_or(0, Message::encoded_len);
         let found = activity::find(set, target)?;
         found.require_started()?;
-        if found.owner.set().limits().exceeds_blob(bytes) {
+        if found.owner.limits()?.exceeds_blob(bytes) {
             let text = "Cancel details exceed size limit.";
             return fail_oversize(found, text, &request.identity);
         }

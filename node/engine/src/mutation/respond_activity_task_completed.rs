@@ -25,7 +25,7 @@ impl Handler for RespondActivityTaskCompleted<'_> {
         let Self { target, request } = *self;
         let bytes = request.result.as_ref().map_or(0, Message::encoded_len);
         let found = activity::find(set, target)?;
-        if found.owner.set().limits().exceeds_blob(bytes) {
+        if found.owner.limits()?.exceeds_blob(bytes) {
             found.require_started()?;
             let text = "Complete result exceeds size limit.";
             return fail_oversize(found, text, &request.identity);

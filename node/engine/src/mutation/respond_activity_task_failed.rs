@@ -39,7 +39,7 @@ impl Handler for RespondActivityTaskFailed<'_> {
         found.require_started()?;
         let heartbeat = request.last_heartbeat_details.as_ref();
         let bytes = heartbeat.map_or(0, Message::encoded_len);
-        if found.owner.set().limits().exceeds_blob(bytes) {
+        if found.owner.limits()?.exceeds_blob(bytes) {
             let text = "Heartbeat details exceed size limit.";
             return fail_oversize(found, text, &request.identity);
         }

@@ -33,7 +33,7 @@ pub(crate) fn start_scheduled_workflow(
     }
     let new_run = NewRun::of_start(set, namespace, request)?.with_schedule(schedule);
     let run_id = new_run.run_id.clone();
-    let mut execution = open_new_run(set, new_run);
+    let mut execution = open_new_run(set, new_run)?;
     execution.schedule_workflow_task()?;
     execution.finish()?;
     Ok(run_id)

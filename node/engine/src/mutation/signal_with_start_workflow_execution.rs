@@ -30,7 +30,7 @@ impl Handler for SignalWithStartWorkflowExecution<'_> {
         let Self(request) = *self;
         let namespace = namespace_of(set, &request.namespace)?;
         check_blob(
-            set,
+            set.limits_in(&namespace.name),
             request
                 .signal_input
                 .as_ref()
@@ -84,7 +84,7 @@ impl Handler for SignalWithStartWorkflowExecution<'_> {
                 if let Some(run) = terminate {
                     super::id_policy::terminate_existing(set, &run, &new_run.run_id)?;
                 }
-                let mut execution = open_new_run(set, new_run);
+                let mut execution = open_new_run(set, new_run)?;
                 add_signal(&mut execution, signal(request))?;
                 execution.schedule_workflow_task()?;
                 let answer = reply(&execution, &namespace, request, true);

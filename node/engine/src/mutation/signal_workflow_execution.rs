@@ -26,7 +26,11 @@ impl Handler for SignalWorkflowExecution<'_> {
     fn apply(&self, set: &mut WriteSet<'_>) -> Result<Reply, Stop> {
         let Self(request) = *self;
         let namespace = namespace_of(set, &request.namespace)?;
-        check_blob(set, request.input.as_ref().map_or(0, Message::encoded_len))?;
+        let limits = set.limits_in(&namespace.name);
+        check_blob(
+            limits,
+            request.input.as_ref().map_or(0, Message::encoded_len),
+        )?;
         let named = request.workflow_execution.as_ref();
         let target = ExecutionTarget::of(&request.namespace, named);
         let mut execution = Execution::find(set, &target)?;
@@ -75,7 +79,7 @@ pub(super) fn check_signal(execution: &Execution<'_, '_>) -> Result<(), Refusal>
             message: "workflow operation can not be applied because workflow is closing".to_owned(),
         });
     }
-    if execution.run.signal_count >= execution.set.limits().signals_max {
+    if execution.run.signal_count >= execution.limits.signals_max {
         let text = "exceeded workflow execution limit for signal events";
         return Err(Refusal::InvalidArgument(text.to_owned()));
     }

@@ -64,7 +64,7 @@ impl Handler for StartWorkflowExecution<'_> {
                 if let Some(run) = terminate {
                     super::id_policy::terminate_existing(set, &run, &new_run.run_id)?;
                 }
-                let mut execution = open_new_run(set, new_run);
+                let mut execution = open_new_run(set, new_run)?;
                 execution.schedule_workflow_task()?;
                 let eager = if execution.run_started_eagerly() {
                     Some(AssignedTask::Workflow(

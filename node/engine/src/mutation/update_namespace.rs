@@ -28,7 +28,7 @@ impl Handler for UpdateNamespace<'_> {
             update_info(&mut namespace, info)?;
         }
         if let Some(config) = &request.config {
-            update_config(&mut namespace, config)?;
+            update_config(set, &mut namespace, config)?;
         }
         if let Some(replication) = &request.replication_config {
             namespace::check_clusters(&replication.active_cluster_name, &replication.clusters)?;
@@ -69,9 +69,13 @@ fn update_info(namespace: &mut Namespace, info: &UpdateNamespaceInfo) -> Result<
     Ok(())
 }
 
-fn update_config(namespace: &mut Namespace, config: &NamespaceConfig) -> Result<(), Stop> {
+fn update_config(
+    set: &WriteSet<'_>,
+    namespace: &mut Namespace,
+    config: &NamespaceConfig,
+) -> Result<(), Stop> {
     if let Some(retention) = &config.workflow_execution_retention_ttl {
-        namespace.retention = namespace::parse_retention(Some(retention))?;
+        namespace.retention = namespace::parse_retention(set, Some(retention))?;
     }
     let mut stored = namespace::decode_config(namespace)?;
     if let Some(added) = &config.bad_binaries {

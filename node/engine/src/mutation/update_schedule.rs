@@ -23,9 +23,9 @@ impl Handler for UpdateSchedule<'_> {
         let Self(request) = *self;
         let namespace = namespace_of(set, &request.namespace)?;
         let definition = Definition::new(set, &namespace, request.schedule.as_ref())?;
-        check_memo(set, request.memo.as_ref())?;
+        check_memo(set.limits_in(&namespace.name), request.memo.as_ref())?;
         let search_attributes =
-            search_attribute::stored(&set.meta, &namespace, request.search_attributes.as_ref())?;
+            search_attribute::stored(set, &namespace, request.search_attributes.as_ref())?;
         let mut schedule = OpenSchedule::find(set, &request.namespace, &request.schedule_id)?;
         let expected = read_conflict_token(&request.conflict_token);
         let is_outdated = expected.is_some_and(|token| token != schedule.progress.conflict_token);

@@ -3,7 +3,7 @@
 use crate::causes;
 use crate::execution::workflow_task::events::{encoded_tail, unwritten};
 use crate::id::RunRef;
-use crate::read::namespace::limits;
+use crate::read::namespace::limits_by_number;
 use crate::reply::Fault;
 use crate::tables::keys::history_key;
 use crate::tables::{HistoryBatch, Record, Run, Tables, WorkflowTaskKind};
@@ -126,7 +126,8 @@ pub fn tail(tables: &dyn Tables, run: &Run) -> Result<Bytes, Fault> {
     else {
         return Ok(Bytes::new());
     };
-    Ok(encoded_tail(unwritten(&limits(tables)?, run, task)))
+    let limits = limits_by_number(tables, run.run.namespace)?;
+    Ok(encoded_tail(unwritten(&limits, run, task)))
 }
 
 /// Decodes the events of a page.

@@ -1,9 +1,12 @@
-//! Namespaces, by name, by id and in pages.
+//! Namespaces, by name, by id and in pages; the dynamic configuration.
 
 use crate::id::NamespaceNumber;
+use crate::limits::Scope;
 use crate::reply::Fault;
+use crate::rules::Rule;
 use crate::tables::keys::{
-    config_key, meta_key, namespace_key, namespace_name_key, namespace_prefix, prefix_end,
+    config_file_key, config_key, meta_key, namespace_key, namespace_name_key, namespace_prefix,
+    prefix_end,
 };
 use crate::tables::{Config, Key, Limits, Meta, Namespace, Record, Tables, wrong_record};
 use std::collections::BTreeMap;
@@ -102,36 +105,77 @@ pub fn meta(tables: &dyn Tables) -> Result<Meta, Fault> {
     }
 }
 
+fn with_config<T>(
+    tables: &dyn Tables,
+    read: impl FnOnce(&Config) -> Result<T, Fault>,
+) -> Result<T, Fault> {
+    match tables.get(&config_key())?.as_deref() {
+        Some(Record::Config(config)) => read(config),
+        Some(other) => Err(wrong_record(other)),
+        None => read(&Config::default()),
+    }
+}
+
 /// Returns the keys of the dynamic configuration that are set, with their JSON values.
 pub fn settings(tables: &dyn Tables) -> Result<BTreeMap<String, String>, Fault> {
-    match tables.get(&config_key())?.as_deref() {
-        Some(Record::Config(config)) => Ok(config.raw.clone()),
+    with_config(tables, |config| Ok(config.raw.clone()))
+}
+
+/// Returns the keys and JSON values of the file of dynamic configuration, as it was last loaded.
+pub fn config_file(tables: &dyn Tables) -> Result<BTreeMap<String, String>, Fault> {
+    match tables.get(&config_file_key())?.as_deref() {
+        Some(Record::ConfigFile(values)) => Ok(values.clone()),
         Some(other) => Err(wrong_record(other)),
         None => Ok(BTreeMap::new()),
     }
 }
 
-/// Returns the value of a key of the dynamic configuration, if it is set. Keys are compared without
-/// regard to case.
+/// Returns the unconstrained value of a key of the dynamic configuration, if it is set. Keys are
+/// compared without regard to case. An older engine version may have stored an invalid value.
 pub fn setting(tables: &dyn Tables, key: &str) -> Result<Option<serde_json::Value>, Fault> {
-    let record = tables.get(&config_key())?;
-    let config = match record.as_deref() {
-        Some(Record::Config(config)) => config,
-        Some(other) => return Err(wrong_record(other)),
-        None => return Ok(None),
-    };
-    let mut settings = config.raw.iter();
-    let json = settings.find(|(known, _)| known.eq_ignore_ascii_case(key));
-    Ok(json.and_then(|(_, json)| serde_json::from_str(json).ok()))
+    with_config(tables, |config| Ok(config.resolved().setting(key).cloned()))
 }
 
-/// The limits in force.
+/// Returns the value of a key that applies to a namespace or a task queue. For a key that this
+/// program uses, it returns only valid values.
+pub fn setting_in(
+    tables: &dyn Tables,
+    key: &str,
+    scope: &Scope<'_>,
+) -> Result<Option<serde_json::Value>, Fault> {
+    with_config(tables, |config| {
+        Ok(config.resolved().setting_in(key, scope).cloned())
+    })
+}
+
+/// Returns whether a rate limit is set and the engine version gives it an effect.
+pub fn has_rate_limits(tables: &dyn Tables) -> Result<bool, Fault> {
+    let is_set = with_config(tables, |config| Ok(config.resolved().has_rate_limits))?;
+    Ok(is_set && meta(tables)?.follows(Rule::ScopedConfig))
+}
+
+/// Returns the unconstrained limits.
 pub fn limits(tables: &dyn Tables) -> Result<Limits, Fault> {
-    match tables.get(&config_key())?.as_deref() {
-        Some(Record::Config(Config { limits, .. })) => Ok(limits.clone()),
-        Some(other) => Err(Fault::Decode(format!(
-            "the configuration's key holds {other:?}"
-        ))),
-        None => Ok(Limits::default()),
-    }
+    with_config(tables, |config| Ok(config.limits.clone()))
+}
+
+/// Returns the limits of the namespace with this name, which need not exist.
+pub fn limits_in(tables: &dyn Tables, namespace: &str) -> Result<Limits, Fault> {
+    with_config(tables, |config| {
+        match config.resolved().namespaces.get(namespace) {
+            Some(own) if meta(tables)?.follows(Rule::ScopedConfig) => Ok(own.plain.clone()),
+            Some(_) | None => Ok(config.limits.clone()),
+        }
+    })
+}
+
+/// Returns the limits of a namespace. Reads its name only if some namespace has its own limits.
+pub fn limits_by_number(tables: &dyn Tables, number: NamespaceNumber) -> Result<Limits, Fault> {
+    with_config(tables, |config| {
+        if config.resolved().namespaces.is_empty() {
+            return Ok(config.limits.clone());
+        }
+        let found = by_number(tables, number)?;
+        limits_in(tables, found.as_ref().map_or("", |found| &found.name))
+    })
 }

@@ -27,7 +27,7 @@ pub use range::Slice;
 pub use scan::Scan;
 pub use schedules::ScheduleQueryError;
 pub use totals::Total;
-pub(crate) use value::{parse_duration, parse_time};
+pub(crate) use value::{parse_duration, parse_duration_with_days, parse_time};
 pub use workers::WorkerFilter;
 
 use super::activity::{self, StoredActivityRun, activity_run};

@@ -101,7 +101,7 @@ fn checked_action(
     mut action: NewWorkflowExecutionInfo,
 ) -> Result<NewWorkflowExecutionInfo, Refusal> {
     if let Some(attributes) = &action.search_attributes {
-        search_attribute::normalise(&set.meta, namespace, &attributes.indexed_fields)
+        search_attribute::normalise(set, namespace, &attributes.indexed_fields)
             .map_err(|error| Refusal::InvalidArgument(error.to_string()))?;
     }
     if let Some(queue) = &mut action.task_queue {

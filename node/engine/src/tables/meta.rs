@@ -1,10 +1,12 @@
 //! Counters, versions and configuration of the whole state.
 
 use super::key::{Key, KeyWriter, SYSTEM};
+use crate::limits::Resolved;
 use crate::time::{Span, Timestamp};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::ops::Range;
+use std::sync::OnceLock;
 
 /// Counters and versions. The state has only one such record.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -30,8 +32,46 @@ pub struct Meta {
 pub struct Config {
     /// Keys and JSON values, as set.
     pub raw: BTreeMap<String, String>,
-    /// The limits that follow from `raw`.
+    /// The limits that follow from the values in `raw` that have no constraints.
     pub limits: Limits,
+    #[serde(skip)]
+    cache: Cache,
+}
+
+impl Config {
+    pub(crate) fn new(raw: BTreeMap<String, String>, limits: Limits) -> Self {
+        let cache = Cache::default();
+        Self { raw, limits, cache }
+    }
+
+    /// Parses the values at the first call.
+    pub(crate) fn resolved(&self) -> &Resolved {
+        let resolve = || Box::new(Resolved::new(&self.raw, &self.limits));
+        self.cache.0.get_or_init(resolve)
+    }
+}
+
+/// What follows from the stored fields of a [`Config`]. It is no part of the record's value.
+#[derive(Default)]
+struct Cache(OnceLock<Box<Resolved>>);
+
+/// A copy starts empty, because its owner may change the fields.
+impl Clone for Cache {
+    fn clone(&self) -> Self {
+        Self::default()
+    }
+}
+
+impl PartialEq for Cache {
+    fn eq(&self, _: &Self) -> bool {
+        true
+    }
+}
+
+impl std::fmt::Debug for Cache {
+    fn fmt(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        formatter.write_str("..")
+    }
 }
 
 /// Limits and switches of the engine, under Temporal's dynamic-config names.
@@ -135,8 +175,8 @@ pub fn meta_key() -> Key {
     KeyWriter::new(SYSTEM, 2).byte(0).done()
 }
 
-/// The keys of the configuration and of all namespaces. Nearly every call reads them, and few calls
-/// change them.
+/// The keys of the configuration, of all namespaces and of all API keys. Nearly every call reads them,
+/// and few calls change them.
 pub const SETTINGS: Range<&[u8]> = &[SYSTEM, 1]..&[SYSTEM + 1];
 
 /// Key of the configuration.
@@ -149,4 +189,10 @@ pub fn config_key() -> Key {
 #[must_use]
 pub fn index_progress_key() -> Key {
     KeyWriter::new(SYSTEM, 2).byte(4).done()
+}
+
+/// Key of the values that the file of dynamic configuration had at its last load.
+#[must_use]
+pub fn config_file_key() -> Key {
+    KeyWriter::new(SYSTEM, 2).byte(5).done()
 }

@@ -2,7 +2,7 @@
 //! the mutation ends.
 
 use super::capacity::{Capacity, Excess, RECORDS_FULL};
-use super::{Config, Due, DueKind, Key, Limits, Meta, Namespace, Record, Run, Tables, keys};
+use super::{Config, Due, DueKind, Key, Meta, Namespace, Record, Run, Tables, keys};
 use crate::budget::{Budget, MUTATION_STEPS};
 use crate::effect::Effect;
 use crate::id::{ExecutionKind, NamespaceNumber, Reservation, RunRef};
@@ -55,7 +55,7 @@ pub struct WriteSet<'tables> {
     changing: Vec<RunRef>,
     meta_before: Meta,
     reservations_before: Vec<Reservation>,
-    limits: Arc<Record>,
+    config: Arc<Record>,
     entropy: [u8; 16],
     draws: u64,
 }
@@ -91,7 +91,7 @@ impl<'tables> WriteSet<'tables> {
                 ..Meta::default()
             },
         };
-        let limits = match tables.get(&keys::config_key())? {
+        let config = match tables.get(&keys::config_key())? {
             Some(record) => record,
             None => Arc::new(Record::Config(Config::default())),
         };
@@ -115,7 +115,7 @@ impl<'tables> WriteSet<'tables> {
             changing: Vec::new(),
             meta_before,
             reservations_before,
-            limits,
+            config,
             entropy,
             draws,
         };
@@ -126,9 +126,11 @@ impl<'tables> WriteSet<'tables> {
     /// Sets the budget and the capacity of a mutation from the log.
     pub(crate) fn limit_work(&mut self) {
         self.capacity = Capacity::OLDER_RULES;
-        if let (true, Record::Config(config)) = (self.follows(Rule::WorkBudget), &*self.limits) {
-            self.budget = Budget::of(config);
-            self.capacity = Capacity::of(&config.limits);
+        if self.follows(Rule::WorkBudget) {
+            let resolved = self.config().resolved();
+            let steps = resolved.unconstrained.mutation_steps;
+            self.capacity = Capacity::of(&resolved.longest_histories);
+            self.budget = Budget::new(steps);
         }
     }
 
@@ -173,12 +175,11 @@ impl<'tables> WriteSet<'tables> {
         &self.changes
     }
 
-    /// The limits in force.
-    #[must_use]
-    pub fn limits(&self) -> &Limits {
-        match self.limits.as_ref() {
-            Record::Config(config) => &config.limits,
-            _ => unreachable_limits(),
+    /// The configuration at the start of the mutation.
+    pub(super) fn config(&self) -> &Config {
+        match self.config.as_ref() {
+            Record::Config(config) => config,
+            _ => panic!("the configuration's key holds a configuration"),
         }
     }
 
@@ -407,10 +408,6 @@ pub(crate) fn wrong_record(record: &Record) -> Fault {
         "record of another family: {:.80}",
         format!("{record:?}")
     ))
-}
-
-fn unreachable_limits() -> &'static Limits {
-    panic!("the configuration's key holds a configuration")
 }
 
 fn split_mix(seed: u64) -> u64 {

@@ -23,6 +23,7 @@ mod mutations;
 #[path = "../workflows/restore.rs"]
 mod restore;
 mod schedules;
+mod settings;
 mod stored;
 mod tagged_fields;
 mod walk;

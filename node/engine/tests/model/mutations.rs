@@ -233,6 +233,9 @@ impl Walk {
     }
 
     fn namespace_mutation(&mut self) -> Mutation {
+        if meta(&self.memory).unwrap().follows(Rule::ApiKeys) && self.chance(25) {
+            return self.key_or_file();
+        }
         let namespace = format!("namespace-{}", self.draw(30));
         match self.draw(9) {
             5..=8 => self.operator_mutation(&namespace),

@@ -192,6 +192,7 @@ impl Script {
             Effect::RunChanged { .. }
             | Effect::WorkflowTaskEnded { .. }
             | Effect::DueAt(_)
+            | Effect::ApiKeyRevoked
             | Effect::BatchJobStarted
             | Effect::QueueConfigChanged { .. }
             | Effect::OutboxReady(_) => {}

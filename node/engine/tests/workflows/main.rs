@@ -2,6 +2,7 @@
 
 #![cfg(test)]
 
+mod api_keys;
 mod chains;
 mod children;
 mod command_lengths;
@@ -19,6 +20,7 @@ mod requests;
 mod reset_children;
 mod restore;
 mod restored;
+mod scoped_config;
 mod searches;
 mod started_events;
 mod starts;

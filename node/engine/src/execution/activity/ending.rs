@@ -50,7 +50,7 @@ pub(crate) fn fail<'tables>(
     failure: Option<Failure>,
     identity: &str,
 ) -> Result<(), Fault> {
-    let limit = usize::try_from(owner.set().limits().blob_bytes_max).unwrap_or(usize::MAX);
+    let limit = usize::try_from(owner.limits()?.blob_bytes_max).unwrap_or(usize::MAX);
     let failure = failure.map(|failure| cut_failure(failure, limit, FAILURE_BYTES_CUT, true));
     let Err((mut activity, retry_state)) = retry(owner, activity, failure.as_ref()) else {
         return Ok(());

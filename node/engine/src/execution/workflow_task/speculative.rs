@@ -129,7 +129,7 @@ impl Execution<'_, '_> {
         // The worker surely has all events up to the completed event of the last completed task.
         let unseen_events = self.run.next_event_id - (self.run.last_completed_started_event_id + 2);
         let allowed = if can_discard_events {
-            self.set.limits().discarded_events_max
+            self.limits.discarded_events_max
         } else {
             0
         };

@@ -133,7 +133,7 @@ fn open_child(
     if let Some(run) = terminate {
         id_policy::terminate_existing(set, &run, &new_run.run_id)?;
     }
-    let mut execution = open_new_run(set, new_run);
+    let mut execution = open_new_run(set, new_run)?;
     execution.schedule_workflow_task()?;
     let opened = (execution.run.run.clone(), execution.run.run_id.clone());
     execution.finish()?;

@@ -151,8 +151,13 @@ pub(crate) fn parse_duration(text: &str) -> Option<i64> {
     go_duration(text, &[]).map(whole_nanos)
 }
 
+/// As [`parse_duration`], but also takes days. The configuration uses it, so a change needs a rule.
+pub(crate) fn parse_duration_with_days(text: &str) -> Option<i64> {
+    parse_duration(text).or_else(|| go_duration(text, &[("d", 86_400e9)]).map(whole_nanos))
+}
+
 /// As [`parse_duration`], but also takes days, a plus sign, and fractions after "hh:mm:ss". The
-/// configuration takes none of them, and its rules belong to the engine version.
+/// configuration does not use it, because its rules belong to the engine version.
 pub(super) fn parse_filter_duration(text: &str) -> Option<i64> {
     let text = text.strip_prefix('+').unwrap_or(text);
     let with_units = match text.splitn(3, ':').collect::<Vec<_>>()[..] {

@@ -1,0 +1,138 @@
+//! The table of all keys that this program uses: how far each can be constrained, and which values it
+//! accepts. The scopes are Temporal's.
+
+use super::older::{check_new_value, set_limit};
+use super::resolved::NamespaceLimits;
+use super::value::{self, Expected};
+use crate::budget::BUDGET_KEY;
+use serde_json::Value;
+
+/// The narrowest part of the cluster that can have its own value.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Reach {
+    Cluster,
+    Namespace,
+    TaskQueue,
+}
+
+/// The values that a key accepts, and where they go.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Kind {
+    /// Has the same values in all engine versions; see [`super::older`].
+    Plain,
+    /// As `Plain`, but the value 0 would refuse or terminate every workflow.
+    NeverZero,
+    /// A rate limit, which the shell enforces.
+    Rate,
+    MutationBudget,
+    ReuseInterval,
+    BacklogAge,
+    RetentionMin,
+    ActivityRetry,
+    WorkflowRetry,
+    AttributeCount,
+    AttributeBytes,
+    AllAttributesBytes,
+}
+
+#[derive(Debug, Clone, Copy)]
+pub(super) struct UsedKey {
+    pub(super) name: &'static str,
+    pub(super) reach: Reach,
+    pub(super) kind: Kind,
+}
+
+macro_rules! keys {
+    ($($reach:ident $kind:ident $name:expr;)*) => {
+        pub(super) const KEYS: &[UsedKey] = &[
+            $(UsedKey { name: $name, reach: Reach::$reach, kind: Kind::$kind },)*
+        ];
+    };
+}
+
+keys! {
+    Namespace NeverZero "limit.blobSize.error";
+    Namespace Plain "limit.memoSize.error";
+    Namespace NeverZero "limit.historyCount.error";
+    Namespace NeverZero "limit.historySize.error";
+    Namespace Plain "limit.historyCount.suggestContinueAsNew";
+    Namespace Plain "limit.historySize.suggestContinueAsNew";
+    Namespace Plain "limit.numPendingActivities.error";
+    Namespace Plain "limit.numPendingChildExecutions.error";
+    Namespace Plain "limit.numPendingSignals.error";
+    Namespace Plain "limit.numPendingCancelRequests.error";
+    Cluster NeverZero "limit.maxIDLength";
+    Namespace Plain "history.maximumSignalsPerExecution";
+    Cluster Plain "history.maximumBufferedEventsBatch";
+    Cluster Plain "history.maximumBufferedEventsSizeInBytes";
+    Namespace Plain "history.maxInFlightUpdates";
+    Namespace Plain "history.maxInFlightUpdatePayloads";
+    Namespace Plain "history.maxTotalUpdates";
+    Namespace Plain "history.maxTotalUpdates.suggestContinueAsNewThreshold";
+    Cluster Plain "history.discardSpeculativeWorkflowTaskMaximumEventsCount";
+    Namespace ReuseInterval "history.workflowIdReuseMinimalInterval";
+    Namespace ActivityRetry "history.defaultActivityRetryPolicy";
+    Namespace WorkflowRetry "history.defaultWorkflowRetryPolicy";
+    Cluster Plain "history.maxBufferedQueryCount";
+    Cluster MutationBudget BUDGET_KEY;
+    Cluster Plain "system.enableCrossNamespaceCommands";
+    Namespace Plain "system.enableActivityEagerExecution";
+    Namespace Plain "system.enableEagerWorkflowStart";
+    Cluster RetentionMin "system.namespaceMinRetentionLocal";
+    TaskQueue BacklogAge "matching.backlogNegligibleAge";
+    TaskQueue Plain "matching.enableFairness";
+    Namespace Plain "worker.batcherRPS";
+    Namespace AttributeCount "frontend.searchAttributesNumberOfKeysLimit";
+    Namespace AttributeBytes "frontend.searchAttributesSizeOfValueLimit";
+    Namespace AllAttributesBytes "frontend.searchAttributesTotalSizeLimit";
+    Cluster Rate "frontend.rps";
+    Cluster Rate "frontend.globalRPS";
+    Namespace Rate "frontend.namespaceRPS";
+    Namespace Rate "frontend.globalNamespaceRPS";
+    Namespace Rate "frontend.namespaceBurstRatio";
+    Namespace Rate "frontend.namespaceRPS.visibility";
+    Namespace Rate "frontend.globalNamespaceRPS.visibility";
+    Namespace Rate "frontend.namespaceBurstRatio.visibility";
+    Namespace Rate "frontend.namespaceCount";
+    Namespace Rate "frontend.globalNamespaceCount";
+}
+
+impl UsedKey {
+    pub(super) fn find(name: &str) -> Option<&'static Self> {
+        KEYS.iter().find(|key| key.name.eq_ignore_ascii_case(name))
+    }
+
+    /// Checks a value. The error is the end of a sentence that begins with the key.
+    pub(super) fn check(&self, value: &Value) -> Result<(), String> {
+        if self.kind == Kind::NeverZero && value.as_i64() == Some(0) {
+            return Err("0 would stop every workflow; for no limit, set a large number".to_owned());
+        }
+        self.set(&mut NamespaceLimits::default(), value)
+            .map_err(|expected| format!("expected {expected}, got {}", value::shown(value)))
+    }
+
+    /// Puts a value into the limits. Only checks the values that the shell reads.
+    pub(super) fn set(&self, limits: &mut NamespaceLimits, value: &Value) -> Result<(), Expected> {
+        let attributes = &mut limits.search_attributes;
+        match self.kind {
+            Kind::Plain | Kind::NeverZero => {
+                let lower = self.name.to_ascii_lowercase();
+                check_new_value(&lower, value)?;
+                set_limit(&mut limits.plain, &lower, value)?;
+            }
+            Kind::Rate => value::check_rate(value)?,
+            Kind::MutationBudget => limits.mutation_steps = value::mutation_steps(value)?,
+            Kind::ReuseInterval => limits.plain.workflow_id_reuse_interval = value::span(value)?,
+            Kind::BacklogAge => limits.plain.backlog_negligible_age = value::span(value)?,
+            Kind::RetentionMin => limits.retention_min = value::span(value)?,
+            Kind::ActivityRetry => limits.activity_retry = value::retry_defaults(value)?,
+            Kind::WorkflowRetry => limits.workflow_retry = value::retry_defaults(value)?,
+            Kind::AttributeCount => attributes.count_max = value::attribute_count(value)?,
+            Kind::AttributeBytes => attributes.value_bytes_max = value::attribute_bytes(value)?,
+            Kind::AllAttributesBytes => {
+                attributes.total_bytes_max = value::all_attributes_bytes(value)?;
+            }
+        }
+        Ok(())
+    }
+}

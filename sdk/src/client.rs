@@ -7,6 +7,7 @@ mod activity;
 pub mod batch;
 mod calls;
 pub mod command;
+mod connection;
 mod eager;
 mod error;
 mod handle;
@@ -28,6 +29,7 @@ mod worker;
 
 pub use activity::{ActivityHandle, HeartbeatAnswer};
 pub use calls::ClientInterceptor;
+pub use connection::{ConnectOptions, Pem, TlsOptions};
 pub use error::{
     CallError, CreateScheduleError, QueryError, ResetError, StartBatchJobError, StartError,
     UpdateError, UpdateWithStartError, WorkflowError,
@@ -130,8 +132,20 @@ impl Client {
         addresses: &[impl AsRef<str>],
         namespace: &str,
     ) -> Result<Client, ClientError> {
+        Self::connect_with(addresses, namespace, &ConnectOptions::default()).await
+    }
+
+    /// As [`Client::connect`], with TLS, an API key or more headers.
+    ///
+    /// # Errors
+    /// [`ClientError`], also when an option cannot be used.
+    pub async fn connect_with(
+        addresses: &[impl AsRef<str>],
+        namespace: &str,
+        options: &ConnectOptions,
+    ) -> Result<Client, ClientError> {
         let addresses = owned(addresses);
-        let raw = RawClient::connect(&addresses, namespace, CONNECT_LIMIT).await?;
+        let raw = RawClient::connect_with(&addresses, namespace, CONNECT_LIMIT, options).await?;
         Ok(Client::new(raw, ClientOptions::default()))
     }
 

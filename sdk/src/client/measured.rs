@@ -1,5 +1,6 @@
 //! A connection whose calls are counted and timed, under the names of Temporal's SDK metrics.
 
+use super::connection::Headers;
 use metrics::{Label, SharedString, counter, histogram};
 use std::future::Future;
 use std::pin::Pin;
@@ -18,6 +19,7 @@ use tonic::transport::{Channel, Error};
 pub struct Measured {
     channel: Channel,
     namespace: Arc<str>,
+    headers: Headers,
 }
 
 /// The metric names of one kind of call: those that are answered at once, or long polls.
@@ -39,8 +41,12 @@ const LONG_POLL_METRICS: MetricNames = MetricNames {
 };
 
 impl Measured {
-    pub(super) fn new(channel: Channel, namespace: Arc<str>) -> Self {
-        Self { channel, namespace }
+    pub(super) fn new(channel: Channel, namespace: Arc<str>, headers: Headers) -> Self {
+        Self {
+            channel,
+            namespace,
+            headers,
+        }
     }
 }
 
@@ -53,7 +59,8 @@ impl Service<Request<Body>> for Measured {
         self.channel.poll_ready(context)
     }
 
-    fn call(&mut self, request: Request<Body>) -> Self::Future {
+    fn call(&mut self, mut request: Request<Body>) -> Self::Future {
+        self.headers.add_to(request.headers_mut());
         let path = request.uri().path();
         let operation = path.rsplit('/').next().unwrap_or_default().to_string();
         let names = match operation.starts_with("Poll") {

@@ -1,6 +1,8 @@
 //! Settings that Temporal's command line and all SDKs share: `TEMPORAL_*` and `temporal.toml`.
 
-use crate::client::{Client, ClientError, ClientOptions, RawClient};
+use crate::client::{
+    Client, ClientError, ClientOptions, ConnectOptions, Pem, RawClient, TlsOptions,
+};
 use crate::text_file;
 use serde::Deserialize;
 use std::collections::BTreeMap;
@@ -11,17 +13,26 @@ use std::path::{Path, PathBuf};
 const ADDRESS: &str = "127.0.0.1:7233";
 const DEFAULT: &str = "default";
 
-/// The addresses and the namespace of a client, from the environment and `temporal.toml`.
+/// The connection and the namespace of a client, from the environment and `temporal.toml`.
 ///
 /// | setting | variable | in the file |
 /// |---|---|---|
 /// | address, several with commas; by default `127.0.0.1:7233` | `TEMPORAL_ADDRESS` | `profile.NAME.address` |
 /// | namespace; by default `default` | `TEMPORAL_NAMESPACE` | `profile.NAME.namespace` |
+/// | API key or JWT | `TEMPORAL_API_KEY` | `profile.NAME.api_key` |
+/// | TLS on or off | `TEMPORAL_TLS` | `profile.NAME.tls.disabled` |
+/// | the server's CA | `TEMPORAL_TLS_SERVER_CA_CERT_PATH` or `_DATA` | `….tls.server_ca_cert_path` or `_data` |
+/// | client certificate | `TEMPORAL_TLS_CLIENT_CERT_PATH` or `_DATA` | `….tls.client_cert_path` or `_data` |
+/// | its key | `TEMPORAL_TLS_CLIENT_KEY_PATH` or `_DATA` | `….tls.client_key_path` or `_data` |
+/// | server name | `TEMPORAL_TLS_SERVER_NAME` | `….tls.server_name` |
+/// | accept any server | `TEMPORAL_TLS_DISABLE_HOST_VERIFICATION` | `….tls.disable_host_verification` |
+/// | `:authority` | `TEMPORAL_CLIENT_AUTHORITY` | `profile.NAME.authority` |
+/// | the header `some-key` | `TEMPORAL_GRPC_META_SOME_KEY` | `profile.NAME.grpc_meta` |
 /// | profile; by default `default` | `TEMPORAL_PROFILE` | |
 /// | file; by default `temporalio/temporal.toml` in the user's folder for settings | `TEMPORAL_CONFIG_FILE` | |
 ///
-/// Variables override the file. TLS, API keys and headers for each call are not supported yet:
-/// [`ClientProfile::load`] refuses them.
+/// Variables override the file. An API key and each setting of TLS switch TLS on, unless it is
+/// switched off by name.
 #[derive(Debug, Clone, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct ClientProfile {
@@ -29,6 +40,8 @@ pub struct ClientProfile {
     pub addresses: Vec<String>,
     /// The namespace of all calls.
     pub namespace: String,
+    /// TLS, the API key and more headers.
+    pub connection: ConnectOptions,
 }
 
 /// Why settings cannot be used.
@@ -49,34 +62,43 @@ pub enum ProfileError {
     /// A setting that this SDK does not support yet.
     #[error("`{0}` is set, which the Rust SDK does not support yet")]
     Unsupported(String),
+    /// A setting has a wrong value, or contradicts another one.
+    #[error("{0}")]
+    Invalid(String),
     /// The client cannot be made, or cannot connect.
     #[error(transparent)]
     Client(#[from] ClientError),
 }
 
 /// The parts of `temporal.toml` that this SDK reads. Other SDKs may read more.
-#[derive(Debug, Default, Deserialize)]
+#[derive(Default, Deserialize)]
 struct File {
     #[serde(default)]
     profile: BTreeMap<String, Profile>,
 }
 
-#[derive(Debug, Default, Deserialize)]
+#[derive(Default, Deserialize)]
 struct Profile {
     address: Option<String>,
     namespace: Option<String>,
     api_key: Option<String>,
+    authority: Option<String>,
     tls: Option<Tls>,
     #[serde(default)]
     grpc_meta: BTreeMap<String, String>,
 }
 
-#[derive(Debug, Default, Deserialize)]
+#[derive(Default, Deserialize)]
 struct Tls {
     #[serde(default)]
     disabled: bool,
+    #[serde(default)]
+    disable_host_verification: bool,
+    #[serde(flatten)]
+    others: BTreeMap<String, toml::Value>,
 }
 
+type Variables = BTreeMap<String, String>;
 /// Looks up an environment variable; `None` when it is not set or empty.
 type Lookup<'a> = &'a dyn Fn(&str) -> Option<String>;
 
@@ -90,7 +112,8 @@ impl Client {
     pub async fn from_env(options: ClientOptions) -> Result<Client, ProfileError> {
         let profile = ClientProfile::load()?;
         let limit = super::CONNECT_LIMIT;
-        let raw = RawClient::connect(&profile.addresses, &profile.namespace, limit).await?;
+        let (addresses, connection) = (&profile.addresses, &profile.connection);
+        let raw = RawClient::connect_with(addresses, &profile.namespace, limit, connection).await?;
         Ok(Client::new(raw, options))
     }
 }
@@ -101,10 +124,23 @@ impl ClientProfile {
     /// # Errors
     /// [`ProfileError`], except [`ProfileError::Client`].
     pub fn load() -> Result<Self, ProfileError> {
-        Self::from_lookup(&|name| std::env::var(name).ok().filter(|value| !value.is_empty()))
+        Self::from_variables(&Self::variables())
     }
 
-    fn from_lookup(lookup: Lookup<'_>) -> Result<Self, ProfileError> {
+    /// Returns the environment of this process, for a program that overrides some variables.
+    #[must_use]
+    pub fn variables() -> BTreeMap<String, String> {
+        let text = |text: std::ffi::OsString| text.into_string().ok();
+        let all = std::env::vars_os().filter_map(|(name, value)| text(name).zip(text(value)));
+        all.filter(|(_, value)| !value.is_empty()).collect()
+    }
+
+    /// As [`ClientProfile::load`], with these variables instead of the environment.
+    ///
+    /// # Errors
+    /// [`ProfileError`], except [`ProfileError::Client`].
+    pub fn from_variables(variables: &BTreeMap<String, String>) -> Result<Self, ProfileError> {
+        let lookup: Lookup<'_> = &|name| variables.get(name).filter(|it| !it.is_empty()).cloned();
         let file = lookup("TEMPORAL_CONFIG_FILE").map(PathBuf::from);
         let file = file.or_else(|| default_file(lookup)).unwrap_or_default();
         let wanted = lookup("TEMPORAL_PROFILE");
@@ -119,7 +155,7 @@ impl ClientProfile {
                 });
             }
         };
-        refuse_unsupported(name, &profile, lookup)?;
+        let connection = connection(&profile, variables, lookup)?;
         let address = lookup("TEMPORAL_ADDRESS").or(profile.address);
         let address = address.unwrap_or_else(|| ADDRESS.to_owned());
         let namespace = lookup("TEMPORAL_NAMESPACE").or(profile.namespace);
@@ -129,6 +165,7 @@ impl ClientProfile {
                 .map(|one| one.trim().to_owned())
                 .collect(),
             namespace: namespace.unwrap_or_else(|| DEFAULT.to_owned()),
+            connection,
         })
     }
 }
@@ -137,9 +174,13 @@ fn read(file: &Path) -> Result<File, ProfileError> {
     match text_file::read(file) {
         Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(File::default()),
         Err(error) => Err(error.into()),
-        Ok(text) => {
-            toml::from_str(&text).map_err(|error| text_file::invalid_file(file, error).into())
-        }
+        Ok(text) => toml::from_str(&text).map_err(|error| {
+            // The parser's own text quotes the line, which may hold a key.
+            let before = error.span().and_then(|span| text.get(..span.start));
+            let line = before.unwrap_or_default().matches('\n').count() + 1;
+            let why = format!("TOML parse error at line {line}: {}", error.message());
+            text_file::invalid_file(file, why).into()
+        }),
     }
 }
 
@@ -157,36 +198,77 @@ fn default_file(lookup: Lookup<'_>) -> Option<PathBuf> {
     folder.map(|folder| folder.join("temporalio").join("temporal.toml"))
 }
 
-/// Refuses settings that this SDK does not support. If it ignored them, the server would refuse every call,
-/// or the connection would not be encrypted.
-fn refuse_unsupported(
-    name: &str,
+fn connection(
     profile: &Profile,
+    variables: &Variables,
     lookup: Lookup<'_>,
-) -> Result<(), ProfileError> {
-    let unsupported = |setting: &str| Err(ProfileError::Unsupported(setting.to_owned()));
-    let in_file = |setting: &str| {
-        Err(ProfileError::Unsupported(format!(
-            "profile.{name}.{setting}"
-        )))
+) -> Result<ConnectOptions, ProfileError> {
+    let api_key = lookup("TEMPORAL_API_KEY").or(profile.api_key.clone());
+    let api_key = api_key.filter(|key| !key.is_empty());
+    let given = variables
+        .iter()
+        .filter_map(|(name, value)| Some((name.strip_prefix("TEMPORAL_GRPC_META_")?, value)));
+    let headers = profile
+        .grpc_meta
+        .iter()
+        .map(|(name, value)| (&**name, value));
+    let header =
+        |(name, value): (&str, &String)| (name.to_lowercase().replace('_', "-"), value.clone());
+    let (in_file, none) = (profile.tls.as_ref(), Tls::default());
+    let tls = tls_options(in_file.unwrap_or(&none), lookup)?;
+    let is_implied = in_file.is_some() || api_key.is_some() || tls != TlsOptions::default();
+    let is_disabled = in_file.is_some_and(|tls| tls.disabled);
+    let is_on = switch("TEMPORAL_TLS", lookup)?.unwrap_or(is_implied && !is_disabled);
+    Ok(ConnectOptions {
+        tls: is_on.then_some(tls),
+        api_key,
+        headers: headers.chain(given).map(header).collect(),
+        authority: lookup("TEMPORAL_CLIENT_AUTHORITY").or(profile.authority.clone()),
+    })
+}
+
+fn tls_options(tls: &Tls, lookup: Lookup<'_>) -> Result<TlsOptions, ProfileError> {
+    let variable = |key: &str| lookup(&format!("TEMPORAL_TLS_{}", key.to_uppercase()));
+    let in_file = |key: &str| {
+        let text = tls.others.get(key).and_then(toml::Value::as_str);
+        text.filter(|text| !text.is_empty()).map(str::to_owned)
     };
-    let switch = lookup("TEMPORAL_TLS").map(|switch| switch.to_lowercase());
-    match switch.as_deref() {
-        Some("false" | "0" | "f") => {}
-        Some(_) => return unsupported("TEMPORAL_TLS"),
-        None if profile.tls.as_ref().is_some_and(|tls| !tls.disabled) => return in_file("tls"),
-        None => {}
+    let pem = |name: &str| {
+        for source in [&variable as Lookup<'_>, &in_file] {
+            match (
+                source(&format!("{name}_path")),
+                source(&format!("{name}_data")),
+            ) {
+                (None, None) => {}
+                (Some(path), None) => return Ok(Some(Pem::File(path.into()))),
+                (None, Some(text)) => return Ok(Some(Pem::Text(text))),
+                (Some(_), Some(_)) => {
+                    let text = format!("both {name}_path and {name}_data of TLS are set; set one");
+                    return Err(ProfileError::Invalid(text));
+                }
+            }
+        }
+        Ok(None)
+    };
+    let accepts_any = switch("TEMPORAL_TLS_DISABLE_HOST_VERIFICATION", lookup)?;
+    Ok(TlsOptions {
+        ca: pem("server_ca_cert")?,
+        certificate: pem("client_cert")?,
+        key: pem("client_key")?,
+        server_name: variable("server_name").or_else(|| in_file("server_name")),
+        disable_host_verification: accepts_any.unwrap_or(tls.disable_host_verification),
+    })
+}
+
+fn switch(name: &str, lookup: Lookup<'_>) -> Result<Option<bool>, ProfileError> {
+    match lookup(name).map(|value| value.to_lowercase()).as_deref() {
+        None => Ok(None),
+        Some("true" | "1" | "t") => Ok(Some(true)),
+        Some("false" | "0" | "f") => Ok(Some(false)),
+        Some(_) => Err(ProfileError::Invalid(format!(
+            "{name} must be true or false"
+        ))),
     }
-    if lookup("TEMPORAL_API_KEY").is_some() {
-        return unsupported("TEMPORAL_API_KEY");
-    }
-    if profile.api_key.as_ref().is_some_and(|key| !key.is_empty()) {
-        return in_file("api_key");
-    }
-    if !profile.grpc_meta.is_empty() {
-        return in_file("grpc_meta");
-    }
-    Ok(())
 }
 
 #[cfg(test)]
@@ -205,11 +287,11 @@ mod tests {
         let file = std::env::temp_dir().join(name);
         std::fs::write(&file, FILE).expect("a file");
         let path = file.display().to_string();
-        let profile = ClientProfile::from_lookup(&|name| {
-            let given = variables.iter().find(|(known, _)| *known == name);
-            let given = given.map(|(_, value)| (*value).to_owned());
-            given.or_else(|| (name == "TEMPORAL_CONFIG_FILE").then(|| path.clone()))
-        });
+        let all = [("TEMPORAL_CONFIG_FILE", &*path)]
+            .into_iter()
+            .chain(variables.iter().copied());
+        let all = all.map(|(name, value)| (name.to_owned(), value.to_owned()));
+        let profile = ClientProfile::from_variables(&all.collect());
         std::fs::remove_file(&file).expect("the file");
         profile.map_err(|error| error.to_string().replace(&path, "FILE"))
     }
@@ -218,6 +300,7 @@ mod tests {
         Ok(ClientProfile {
             addresses: addresses.iter().map(|one| (*one).to_owned()).collect(),
             namespace: namespace.to_owned(),
+            connection: ConnectOptions::default(),
         })
     }
 
@@ -238,20 +321,41 @@ mod tests {
     }
 
     #[test]
+    fn a_key_or_a_setting_of_tls_switches_tls_on_unless_it_is_off_by_name() {
+        let key = ("TEMPORAL_API_KEY", "secret");
+        for (variables, has_tls) in [
+            (&[key][..], true),
+            (&[key, ("TEMPORAL_TLS", "False")], false),
+            (&[("TEMPORAL_TLS_SERVER_NAME", "a")], true),
+            (&[("TEMPORAL_PROFILE", "sealed")], true),
+            (&[("TEMPORAL_PROFILE", "cloud")], false),
+            (
+                &[("TEMPORAL_PROFILE", "cloud"), ("TEMPORAL_TLS", "1")],
+                true,
+            ),
+        ] {
+            let profile = load(variables).expect("a profile");
+            assert_eq!(profile.connection.tls.is_some(), has_tls, "{variables:?}");
+            assert!(!format!("{profile:?}").contains("secret"));
+        }
+        let with_header = load(&[("TEMPORAL_GRPC_META_SOME_KEY", "v")]).expect("a profile");
+        assert_eq!(with_header.connection.headers["some-key"], "v");
+    }
+
+    #[test]
     fn what_cannot_be_used_is_refused_by_its_name() {
         let error = |variables: &[(&str, &str)]| load(variables).expect_err("refused");
         let other = error(&[("TEMPORAL_PROFILE", "other")]);
         assert_eq!(other, "FILE has no profile `other`");
-        for (variable, value, setting) in [
-            ("TEMPORAL_PROFILE", "cloud", "profile.cloud.api_key"),
-            ("TEMPORAL_PROFILE", "sealed", "profile.sealed.tls"),
-            ("TEMPORAL_API_KEY", "secret", "TEMPORAL_API_KEY"),
-            ("TEMPORAL_TLS", "true", "TEMPORAL_TLS"),
-        ] {
-            let message = error(&[(variable, value)]);
-            let wanted = format!("`{setting}` is set, which the Rust SDK does not support yet");
-            assert_eq!(message, wanted);
-        }
+        assert_eq!(
+            error(&[("TEMPORAL_TLS", "on")]),
+            "TEMPORAL_TLS must be true or false"
+        );
+        let both = [
+            ("TEMPORAL_TLS_CLIENT_KEY_PATH", "a"),
+            ("TEMPORAL_TLS_CLIENT_KEY_DATA", "b"),
+        ];
+        assert!(error(&both).contains("client_key_path and client_key_data"));
         let no_toml = [("TEMPORAL_CONFIG_FILE", "/proc/self/status")];
         assert!(error(&no_toml).starts_with("/proc/self/status: TOML parse error"));
     }

@@ -5,6 +5,7 @@
 //! Calls that are not generic return boxed futures. So they are compiled once, with this crate, and not with
 //! each program.
 
+use crate::client::connection::{ConnectOptions, Headers, unusable};
 use crate::client::measured::Measured;
 use crate::client::retry::{Pause, RetryOptions, UnansweredAttempt, is_transient, may_retry};
 use futures::future::BoxFuture;
@@ -20,7 +21,6 @@ use steadfast_proto::temporal::workflowservice::v1 as wire;
 use steadfast_proto::temporal::workflowservice::v1::workflow_service_client::WorkflowServiceClient;
 use tokio::time::{Instant, sleep_until, timeout_at};
 use tonic::Status;
-use tonic::transport::Endpoint;
 use uuid::Uuid;
 
 /// The generated client, on one address.
@@ -28,9 +28,6 @@ pub type Service = WorkflowServiceClient<Measured>;
 
 /// Longest message taken from a server, in bytes; a page of history may exceed gRPC's usual 4 MiB.
 const MESSAGE_BYTES_MAX: usize = 64 << 20;
-/// Largest headers taken from a server, in bytes. With HTTP/2's default of 16 KiB, an error with a long stack
-/// trace would be lost.
-const HEADER_BYTES_MAX: u32 = 1 << 20;
 /// The first and the longest pause between two attempts of a raw call.
 const BACKOFF: (Duration, Duration) = (Duration::from_millis(20), Duration::from_secs(1));
 /// Limits one attempt, so that a node that hangs does not use up the caller's time.
@@ -71,6 +68,7 @@ pub struct RawClient {
     namespace: String,
     identity: String,
     channels: Arc<Vec<Measured>>,
+    headers: Headers,
     has_several_addresses: bool,
     /// The index of the connection for the next call, modulo their number.
     turn: Arc<AtomicUsize>,
@@ -84,30 +82,36 @@ impl RawClient {
         namespace: &str,
         connections: usize,
     ) -> Result<RawClient, ClientError> {
+        Self::new_with(
+            addresses,
+            namespace,
+            connections,
+            &ConnectOptions::default(),
+        )
+    }
+
+    /// As [`RawClient::new`], with TLS, an API key or more headers.
+    pub fn new_with(
+        addresses: &[String],
+        namespace: &str,
+        connections: usize,
+        options: &ConnectOptions,
+    ) -> Result<RawClient, ClientError> {
         if addresses.is_empty() {
             return Err(ClientError::NoAddress);
         }
         let label: Arc<str> = namespace.into();
+        let headers = Headers::of(options).map_err(|why| unusable(&addresses[0], why))?;
         let mut channels = Vec::new();
         for index in 0..connections.max(addresses.len()) {
             let address = &addresses[index % addresses.len()];
-            let endpoint = endpoint(address)
-                .map_err(|source| ClientError::Address {
-                    address: address.clone(),
-                    source,
-                })?
-                .connect_timeout(Duration::from_secs(5))
-                .tcp_nodelay(true)
-                // Errors travel as headers, with their stack traces.
-                .http2_max_header_list_size(HEADER_BYTES_MAX)
-                .http2_keep_alive_interval(Duration::from_secs(10))
-                .keep_alive_timeout(Duration::from_secs(5));
-            channels.push(Measured::new(endpoint.connect_lazy(), Arc::clone(&label)));
+            channels.push(options.open(address, Arc::clone(&label), headers.clone())?);
         }
         Ok(RawClient {
             namespace: namespace.to_string(),
             identity: format!("{}@{}", std::process::id(), crate::host::name()),
             channels: Arc::new(channels),
+            headers,
             has_several_addresses: addresses.len() > 1,
             turn: Arc::default(),
         })
@@ -125,8 +129,19 @@ impl RawClient {
         namespace: &'a str,
         limit: Duration,
     ) -> BoxFuture<'a, Result<RawClient, ClientError>> {
+        Self::connect_with(addresses, namespace, limit, &ConnectOptions::default())
+    }
+
+    /// As [`RawClient::connect`], with TLS, an API key or more headers.
+    pub fn connect_with<'a>(
+        addresses: &'a [String],
+        namespace: &'a str,
+        limit: Duration,
+        options: &ConnectOptions,
+    ) -> BoxFuture<'a, Result<RawClient, ClientError>> {
+        let options = options.clone();
         Box::pin(async move {
-            let client = RawClient::new(addresses, namespace, addresses.len())?;
+            let client = RawClient::new_with(addresses, namespace, addresses.len(), &options)?;
             let asked = client
                 .call(limit, |mut service| async move {
                     service.get_system_info(wire::GetSystemInfoRequest {}).await
@@ -140,6 +155,12 @@ impl RawClient {
                 }),
             }
         })
+    }
+
+    /// Replaces the API key or the JWT for all later calls of this client and its clones.
+    pub fn set_api_key(&self, key: &str) -> Result<(), ClientError> {
+        let set = self.headers.set_api_key(key);
+        set.map_err(|why| unusable("the cluster", why))
     }
 
     /// Returns the namespace of all calls.
@@ -475,19 +496,6 @@ impl RawClient {
                 Err(_) => return Err(Status::deadline_exceeded("the run is still open")),
             }
         }
-    }
-}
-
-/// Takes `HOST:PORT`. An address with `http://` may leave out the port 80.
-fn endpoint(address: &str) -> Result<Endpoint, tonic::transport::Error> {
-    if address.starts_with("http://") {
-        return Endpoint::from_shared(address.to_owned());
-    }
-    let endpoint = Endpoint::from_shared(format!("http://{address}"))?;
-    match endpoint.uri().port_u16() {
-        Some(_) => Ok(endpoint),
-        // Returns the error of an invalid address.
-        None => Endpoint::from_shared(" ".to_owned()),
     }
 }
 

@@ -1,9 +1,9 @@
 //! The gRPC side of a node: Temporal's services and our own, on one port.
 //!
 //! ```text
-//! connection --> forward (version, size, route, leader or not) --> service (one line an RPC)
-//!                                                            --> validate --> shard (propose, read, poll)
-//!                                                            <-- answer, status
+//! connection --> stack (caller, route, right, limit, forward) --> service (one row for each RPC)
+//!                                                             --> validate --> shard (propose, read, poll)
+//!                                                             <-- answer, status
 //! ```
 
 mod activity_execution;
@@ -11,13 +11,13 @@ mod activity_operations;
 mod activity_task;
 pub mod admin;
 mod answer;
+mod api_key;
 mod batch;
 mod call;
 mod client_version;
 mod count;
 mod deliver;
 mod execution;
-mod forward;
 mod health;
 mod history;
 mod message;
@@ -27,9 +27,11 @@ mod oversize;
 mod page;
 mod quarantine;
 mod route;
+mod rpc;
 mod scaling;
 mod schedule;
 mod service;
+mod stack;
 mod status;
 mod system;
 mod task_queue;
@@ -45,13 +47,14 @@ mod workflow_options;
 mod workflow_task;
 
 #[doc(hidden)]
-pub use forward::fuzz;
+pub use stack::fuzz;
 
 pub use admin::{Admin, AdminError, BackupStream};
+pub(crate) use stack::bearer;
 
 use self::admin::AdminApi;
-use self::forward::ForwardLayer;
-use self::service::Service;
+use self::service::Handlers;
+use crate::access::{Callers, Security};
 use crate::matching::{QueueRates, SeenPoller};
 use crate::shard::{Class, Poll, Polled, Shard, View};
 use bytes::Bytes;
@@ -63,8 +66,10 @@ use steadfast_engine::effect::AssignedTask;
 use steadfast_engine::id::{NamespaceNumber, QueueKey};
 use steadfast_engine::mutation::TaskToken;
 use steadfast_engine::read::namespace::{self as namespaces, StoredNamespace};
+use steadfast_engine::rules::Rule;
 use steadfast_engine::tables::Limits;
 use steadfast_engine::{Mutation, Reply};
+use steadfast_net::Listener;
 use steadfast_proto::internal::admin::v1::admin_service_server::AdminServiceServer;
 use steadfast_proto::services::{OperatorServer, WorkflowServer};
 use steadfast_proto::temporal::common::v1::WorkerVersionCapabilities;
@@ -72,10 +77,10 @@ use steadfast_proto::temporal::enums::v1::NamespaceState;
 use steadfast_proto::temporal::operatorservice::v1::operator_service_server::OperatorService;
 use steadfast_proto::temporal::taskqueue::v1::PollerInfo;
 use steadfast_proto::temporal::workflowservice::v1::workflow_service_server::WorkflowService;
-use steadfast_raft::transport::listener::Listener;
 use tokio::time::Instant;
 use tonic::Status;
 use tonic::codec::CompressionEncoding;
+use tonic::service::Routes;
 use tonic::transport::Server;
 
 /// The version of Temporal's server that this server reports to clients.
@@ -123,8 +128,21 @@ pub async fn serve(
     listener: impl Into<Listener>,
     shutdown: impl Future<Output = ()>,
 ) -> Result<(), ServeError> {
+    let security = Security::default();
+    serve_secured(shard, admin, listener.into(), security, None, shutdown).await
+}
+
+/// As [`serve`], on a node with TLS, access control or an audit log.
+pub(crate) async fn serve_secured(
+    shard: Shard,
+    admin: Arc<dyn Admin>,
+    listener: Listener,
+    security: Security,
+    callers: Option<Arc<Callers>>,
+    shutdown: impl Future<Output = ()>,
+) -> Result<(), ServeError> {
     let api = Arc::new(Api::new(shard));
-    let service = Arc::new(Service(api.clone()));
+    let service = Arc::new(Handlers(api.clone()));
     let workflow = WorkflowServer::new(service.clone(), MESSAGE_BYTES_MAX);
     let operator = OperatorServer::new(service, MESSAGE_BYTES_MAX);
     let admin = AdminServiceServer::new(AdminApi {
@@ -147,6 +165,13 @@ pub async fn serve(
             .register_encoded_file_descriptor_set(tonic_health::pb::FILE_DESCRIPTOR_SET)
     };
     let (v1, v1alpha) = (reflection().build_v1()?, reflection().build_v1alpha()?);
+    let handlers = Routes::new(health)
+        .add_service(v1.accept_compressed(GZIP).send_compressed(GZIP))
+        .add_service(v1alpha.accept_compressed(GZIP).send_compressed(GZIP))
+        .add_service(admin)
+        .add_service(operator)
+        .add_service(workflow);
+    let stack = stack::build(&api, &security, callers, handlers);
     let served = Server::builder()
         .http2_keepalive_interval(Some(KEEP_ALIVE))
         .http2_keepalive_timeout(Some(KEEP_ALIVE_ANSWER))
@@ -156,14 +181,7 @@ pub async fn serve(
         .http2_max_pending_accept_reset_streams(Some(RESET_STREAMS_MAX))
         .initial_stream_window_size(Some(1024 * 1024))
         .initial_connection_window_size(Some(16 * 1024 * 1024))
-        .layer(ForwardLayer::new(api.clone()))
-        .add_service(health)
-        .add_service(v1.accept_compressed(GZIP).send_compressed(GZIP))
-        .add_service(v1alpha.accept_compressed(GZIP).send_compressed(GZIP))
-        .add_service(admin)
-        .add_service(operator)
-        .add_service(workflow)
-        .serve_with_incoming_shutdown(listener.into().incoming(), shutdown);
+        .serve_with_incoming_shutdown(stack, listener.incoming(), shutdown);
     tokio::select! {
         served = served => Ok(served?),
         never = watch => match never {},
@@ -174,7 +192,7 @@ pub async fn serve(
 /// clients find the leader themselves.
 #[must_use]
 pub fn services(shard: Shard) -> impl WorkflowService + OperatorService + Clone {
-    Service(Arc::new(Api::new(shard)))
+    Handlers(Arc::new(Api::new(shard)))
 }
 
 /// The state that all handlers share.
@@ -267,6 +285,34 @@ impl Api {
     /// Returns the limits in force on this node.
     pub(crate) fn limits(&self) -> Result<Limits, Status> {
         namespaces::limits(&self.shard.view()).map_err(|fault| status::convert_fault(&fault))
+    }
+
+    /// Returns the limits in force in a namespace.
+    pub(crate) fn limits_in(&self, namespace: &str) -> Result<Limits, Status> {
+        namespaces::limits_in(&self.shard.view(), namespace)
+            .map_err(|fault| status::convert_fault(&fault))
+    }
+
+    /// As [`Api::limits_in`], for the namespace of a token.
+    pub(crate) fn limits_of(&self, namespace: NamespaceNumber) -> Result<Limits, Status> {
+        namespaces::limits_by_number(&self.shard.view(), namespace)
+            .map_err(|fault| status::convert_fault(&fault))
+    }
+
+    /// Refuses a call that needs a rule which is not in force yet.
+    pub(crate) fn require_rule(&self, rule: Rule) -> Result<(), Status> {
+        let meta = namespaces::meta(&self.shard.view());
+        if meta
+            .map_err(|fault| status::convert_fault(&fault))?
+            .follows(rule)
+        {
+            return Ok(());
+        }
+        let version = rule.since();
+        Err(Status::unimplemented(format!(
+            "this call needs engine version {version}: upgrade all nodes, then run `steadfast cluster \
+             raise-engine-version`"
+        )))
     }
 
     /// Refuses the bytes of a request with too many elements, or with an id that is too long.

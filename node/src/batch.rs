@@ -12,7 +12,6 @@ use std::time::Duration;
 use steadfast_engine::id::RunRef;
 use steadfast_engine::mutation::{BatchStep, BatchTarget};
 use steadfast_engine::read::batch::{self, StoredBatchJob, Targets};
-use steadfast_engine::read::namespace::setting;
 use steadfast_engine::{Fault, Mutation};
 use steadfast_proto::temporal::workflowservice::v1::start_batch_operation_request::Operation;
 use tokio::sync::Notify;
@@ -214,7 +213,11 @@ fn find_open(core: &Core, job: &RunRef) -> Result<Option<StoredBatchJob>, Fault>
 
 /// Returns the number of operations per second: what the request asks for, up to the setting.
 fn rate(core: &Core, stored: &StoredBatchJob) -> f64 {
-    let setting = setting(&core.view(), RATE_KEY).ok().flatten();
+    let setting = core
+        .view()
+        .setting(RATE_KEY, stored.job().run.namespace, None)
+        .ok()
+        .flatten();
     let setting = setting.and_then(|value| value.as_f64());
     limited_rate(stored.job().request.max_operations_per_second, setting)
 }

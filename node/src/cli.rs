@@ -2,13 +2,16 @@
 
 pub mod backup;
 pub mod bench;
+pub mod certs;
 pub mod cluster;
 pub mod demo;
 pub mod dev;
 pub mod http_get;
 pub mod inspect;
+pub mod key;
 pub mod logging;
 pub mod proxy;
+pub mod remote;
 pub mod restore;
 pub mod server;
 
@@ -98,6 +101,17 @@ pub enum Command {
     Backup(backup::BackupArgs),
     /// Create the data directories of a new cluster from a backup or from a surviving node
     Restore(restore::RestoreArgs),
+    /// Check that each file of a backup is whole
+    VerifyBackup(backup::VerifyArgs),
+    /// Make the CAs, the certificates and an admin key for a cluster
+    Certs(certs::CertsArgs),
+    /// Create, list and revoke API keys
+    Key(key::KeyArgs),
+    /// Print the completions for a shell
+    Completions {
+        /// The shell
+        shell: clap_complete::Shell,
+    },
 }
 
 /// The form in which a command prints its result.
@@ -163,6 +177,10 @@ pub fn run_built_from(commit: &str, args: Vec<OsString>) -> ExitCode {
         | Command::Bench(_)
         | Command::Inspect(_)
         | Command::Backup(_)
+        | Command::VerifyBackup(_)
+        | Command::Certs(_)
+        | Command::Key(_)
+        | Command::Completions { .. }
         | Command::Restore(_) => None,
     };
     if let Err(error) = logging::start(&cli.global.log_level, cli.global.log_format, label) {
@@ -184,6 +202,15 @@ pub fn run_built_from(commit: &str, args: Vec<OsString>) -> ExitCode {
         Command::Inspect(args) => inspect::run(&args),
         Command::Backup(args) => backup::run(args),
         Command::Restore(args) => restore::run(&args),
+        Command::VerifyBackup(args) => backup::verify(&args),
+        Command::Certs(args) => certs::run(&args),
+        Command::Key(args) => key::run(args),
+        Command::Completions { shell } => {
+            let mut script = Vec::new();
+            clap_complete::generate(shell, &mut Cli::command(), "steadfast", &mut script);
+            say(&String::from_utf8_lossy(&script));
+            Ok(())
+        }
     })
 }
 

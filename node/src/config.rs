@@ -94,7 +94,8 @@ fn file_name(args: &[OsString]) -> Option<OsString> {
     None
 }
 
-fn read(path: &Path) -> Result<BTreeMap<String, Vec<String>>, ConfigError> {
+/// Reads a small text file, as editors save it.
+pub fn read_text(path: &Path) -> Result<String, ConfigError> {
     let unreadable = |source| ConfigError::Unreadable {
         path: path.into(),
         source,
@@ -104,7 +105,11 @@ fn read(path: &Path) -> Result<BTreeMap<String, Vec<String>>, ConfigError> {
         return Err(ConfigError::TooLong { path: path.into() });
     }
     let bytes = std::fs::read(path).map_err(unreadable)?;
-    let text = text_of(bytes).ok_or_else(|| ConfigError::Encoding { path: path.into() })?;
+    text_of(bytes).ok_or_else(|| ConfigError::Encoding { path: path.into() })
+}
+
+fn read(path: &Path) -> Result<BTreeMap<String, Vec<String>>, ConfigError> {
+    let text = read_text(path)?;
     let table: toml::Table = text.parse().map_err(|error: toml::de::Error| {
         let line = error
             .span()
@@ -319,6 +324,7 @@ pub fn search_attribute(text: &str) -> Result<(String, i32), String> {
 }
 
 #[cfg(test)]
+#[cfg(feature = "cli")]
 mod tests {
     use super::*;
     use crate::cli::Cli;

@@ -1,28 +1,32 @@
 //! The HTTP address of a node: a start page, health, metrics, and the leader.
 
+mod guard;
 mod leader_probe;
 mod start_page;
 
 pub use leader_probe::LeaderProbe;
 pub use start_page::StartPage;
 
+use crate::access::Callers;
 use crate::telemetry::Page;
-use axum::Router;
-use axum::extract::{Request, State};
+use axum::extract::{ConnectInfo, Request, State};
 use axum::http::{HeaderMap, StatusCode, header};
 use axum::middleware::{Next, from_fn_with_state};
 use axum::response::{IntoResponse, Response};
 use axum::routing::get;
+use axum::{Extension, Router};
+use guard::{IsReader, Port, Remote};
 use std::fmt::Debug;
 use std::future::Future;
 use std::io;
 use std::pin::Pin;
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
+use steadfast_net::Listener;
 use steadfast_raft::Watchdog;
-use steadfast_raft::transport::listener::{Connection, Listener};
 use tokio::time::timeout;
 use tokio_util::sync::CancellationToken;
+use tower::ServiceExt;
 
 /// A node that cannot serve a linearizable read within this time is not ready. The proxy waits for
 /// two such answers, and must notice a failure within a second.
@@ -43,6 +47,16 @@ pub struct LeaderAnswer {
     pub leader_grpc: Option<String>,
 }
 
+/// The answer on [`OWN_ANSWER`].
+#[derive(Debug, serde::Serialize, serde::Deserialize)]
+struct OwnAnswer {
+    #[serde(flatten)]
+    answer: LeaderAnswer,
+    /// The last log entry that the node has applied. Older programs do not send it.
+    #[serde(default)]
+    applied: u64,
+}
+
 /// The data that the pages show.
 pub trait Health: Send + Sync + Debug + 'static {
     fn node_id(&self) -> u64;
@@ -53,6 +67,15 @@ pub trait Health: Send + Sync + Debug + 'static {
     /// Resolves to true after a successful linearizable read, and to false when none is possible. A
     /// follower asks the leader if `through_leader` is set, and otherwise returns false.
     fn can_read(&self, through_leader: bool) -> Pin<Box<dyn Future<Output = bool> + Send + '_>>;
+    /// Resolves to whether the node has had the whole log at some time since its start, and does
+    /// not stop. Follows a successful [`Health::can_read`].
+    fn has_caught_up(&self) -> Pin<Box<dyn Future<Output = bool> + Send + '_>> {
+        Box::pin(async { true })
+    }
+    /// Returns the last log entry that the node has applied.
+    fn applied(&self) -> u64 {
+        0
+    }
     /// Returns the known reasons why the node may not serve, one sentence each.
     fn problems(&self) -> Vec<String> {
         Vec::new()
@@ -68,35 +91,61 @@ pub async fn serve(
     start: StartPage,
     stop: CancellationToken,
 ) -> io::Result<()> {
-    let grpc_address = start.client_address.clone();
-    let pages = Router::new()
-        .fallback(|headers: HeaderMap| async move { not_found(&headers, &grpc_address) })
-        .route("/", get(start_page::show).with_state(start))
-        .route("/health/live", get(|| async { "live\n" }))
-        .route("/health/ready", get(ready))
-        .route("/leader", get(leader))
-        .route(OWN_ANSWER, get(own))
-        .route("/metrics", get(metrics))
-        .layer(from_fn_with_state(Watchdog::current(), catch_panic))
-        .with_state(health);
-    // Stops without waiting for open connections, because probes never close theirs.
-    let served = axum::serve(Port(listener.into()), pages).into_future();
-    stop.run_until_cancelled(served).await.unwrap_or(Ok(()))
+    let pages = Pages::default();
+    pages.open(health, start, None, Watchdog::current());
+    pages.serve(listener.into(), stop).await
 }
 
-/// A port in the form that axum takes.
-struct Port(Listener);
+/// The pages of a port. Until the node has read its data, only its liveness is answered.
+#[derive(Debug, Clone, Default)]
+pub(crate) struct Pages(Arc<OnceLock<Router>>);
 
-impl axum::serve::Listener for Port {
-    type Io = Connection;
-    type Addr = ();
-
-    async fn accept(&mut self) -> (Connection, ()) {
-        (self.0.accept().await, ())
+impl Pages {
+    pub(crate) fn open(
+        &self,
+        health: Arc<dyn Health>,
+        start: StartPage,
+        callers: Option<Arc<Callers>>,
+        watchdog: Watchdog,
+    ) {
+        let grpc_address = start.client_address.clone();
+        let pages = Router::new()
+            .fallback(|headers: HeaderMap| async move { not_found(&headers, &grpc_address) })
+            .route("/", get(start_page::show).with_state(start))
+            .route("/health/ready", get(ready))
+            .route("/leader", get(leader))
+            .route(OWN_ANSWER, get(own))
+            .route("/metrics", get(metrics))
+            .layer(from_fn_with_state(callers, guard::guard))
+            .layer(from_fn_with_state(watchdog, catch_panic))
+            .with_state(health);
+        self.0.get_or_init(|| pages);
     }
 
-    fn local_addr(&self) -> io::Result<()> {
-        Ok(())
+    pub(crate) async fn serve(self, listener: Listener, stop: CancellationToken) -> io::Result<()> {
+        let port = Router::new().fallback(dispatch).with_state(self);
+        let port = port.into_make_service_with_connect_info::<Remote>();
+        // Stops without waiting for open connections, because probes never close theirs.
+        let served = axum::serve(Port(listener), port).into_future();
+        stop.run_until_cancelled(served).await.unwrap_or(Ok(()))
+    }
+}
+
+async fn dispatch(
+    State(pages): State<Pages>,
+    ConnectInfo(Remote(origin)): ConnectInfo<Remote>,
+    request: Request,
+) -> Response {
+    if let Some(refusal) = guard::refuse_plaintext(&origin) {
+        return refusal;
+    }
+    match (request.uri().path(), pages.0.get()) {
+        ("/health/live", _) => "live\n".into_response(),
+        (_, Some(pages)) => pages.clone().oneshot(request).await.into_response(),
+        (_, None) => {
+            let text = "not ready: the node reads its data\n";
+            (StatusCode::SERVICE_UNAVAILABLE, text).into_response()
+        }
     }
 }
 
@@ -121,41 +170,84 @@ async fn is_ready(health: &Arc<dyn Health>, through_leader: bool) -> bool {
         .unwrap_or(false)
 }
 
-async fn ready(State(health): State<Arc<dyn Health>>) -> (StatusCode, String) {
-    if is_ready(&health, true).await {
-        return (StatusCode::OK, "ready\n".to_owned());
+/// Returns why the node must not count as a working member. A rolling restart goes on by this.
+async fn readiness(health: &Arc<dyn Health>) -> Result<(), &'static str> {
+    if !is_ready(health, true).await {
+        return Err("no linearizable reads now");
     }
-    let mut lines = vec!["not ready: no linearizable reads now".to_owned()];
-    lines.extend(health.problems());
+    match timeout(READY_LIMIT, health.has_caught_up()).await {
+        Ok(true) => Ok(()),
+        Ok(false) => Err("the node stops"),
+        Err(_) => Err("the node has not caught up with the leader"),
+    }
+}
+
+async fn ready(
+    State(health): State<Arc<dyn Health>>,
+    Extension(IsReader(is_reader)): Extension<IsReader>,
+) -> (StatusCode, String) {
+    let Err(why) = readiness(&health).await else {
+        return (StatusCode::OK, "ready\n".to_owned());
+    };
+    let mut lines = vec![format!("not ready: {why}")];
+    lines.extend(health.problems().into_iter().filter(|_| is_reader));
     (StatusCode::SERVICE_UNAVAILABLE, lines.join("\n") + "\n")
 }
 
-async fn leader(State(health): State<Arc<dyn Health>>) -> Response {
-    answer(&health, true).await
+async fn leader(
+    State(health): State<Arc<dyn Health>>,
+    Extension(reader): Extension<IsReader>,
+) -> Response {
+    json(&answer(&health, true, reader).await)
 }
 
-async fn own(State(health): State<Arc<dyn Health>>) -> Response {
-    answer(&health, false).await
+async fn own(
+    State(health): State<Arc<dyn Health>>,
+    Extension(reader): Extension<IsReader>,
+) -> Response {
+    let answer = answer(&health, false, reader).await;
+    let applied = if reader.0 { health.applied() } else { 0 };
+    json(&OwnAnswer { answer, applied })
 }
 
-async fn answer(health: &Arc<dyn Health>, through_leader: bool) -> Response {
-    let answer = LeaderAnswer {
+async fn answer(health: &Arc<dyn Health>, through_leader: bool, reader: IsReader) -> LeaderAnswer {
+    LeaderAnswer {
         node_id: health.node_id(),
         ready: is_ready(health, through_leader).await,
         leads: health.leads(),
-        leader_grpc: health.leader_grpc(),
-    };
-    match serde_json::to_string(&answer) {
+        leader_grpc: health.leader_grpc().filter(|_| reader.0),
+    }
+}
+
+fn json(answer: &impl serde::Serialize) -> Response {
+    match serde_json::to_string(answer) {
         Ok(text) => ([(header::CONTENT_TYPE, "application/json")], text).into_response(),
         Err(error) => (StatusCode::INTERNAL_SERVER_ERROR, error.to_string()).into_response(),
     }
 }
 
 async fn metrics(State(health): State<Arc<dyn Health>>) -> impl IntoResponse {
-    let mut readiness = Page::default();
-    readiness.gauge("ready", u64::from(is_ready(&health, true).await));
+    let mut page = Page::default();
+    page.gauge("ready", readiness(&health).await.is_ok().into());
     (
         [(header::CONTENT_TYPE, "text/plain; version=0.0.4")],
-        health.metrics() + &readiness.done(),
+        health.metrics() + &page.done(),
     )
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use steadfast_net::http_get::get;
+
+    #[tokio::test]
+    async fn a_node_that_still_reads_its_data_is_alive_but_not_ready() {
+        let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
+        let address = listener.local_addr().unwrap().to_string();
+        tokio::spawn(Pages::default().serve(listener.into(), CancellationToken::new()));
+        for (path, code) in [("/health/live", 200), ("/health/ready", 503)] {
+            let answer = get(&address, path, std::time::Duration::from_secs(30)).await;
+            assert_eq!(answer.unwrap().0, code);
+        }
+    }
 }

@@ -2,14 +2,17 @@
 //!
 //! Reading order: [`node`] (start and stop), [`shard`] (proposals, apply, reads), `matching`,
 //! `timers`, `outbox`, [`queries`] (work that only the leader does), [`api`] (the gRPC services),
-//! [`cli`] (the commands), [`config`] (the options), [`http`] (health and metrics), [`restore`]
+//! [`access`] (keys and roles), `cli` (the commands, a feature), [`config`] (the options), [`http`] (health and metrics), [`restore`]
 //! (creates a new cluster from a backup).
 
+pub mod access;
 pub mod api;
 mod batch;
+#[cfg(feature = "cli")]
 pub mod cli;
 pub mod clock;
 pub mod config;
+pub mod dynamic_config;
 pub mod entropy;
 pub mod http;
 mod matching;

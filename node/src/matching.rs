@@ -16,6 +16,8 @@ mod rates;
 pub(crate) use fairness::FairnessSettings;
 pub(crate) use rates::TaskRates;
 
+pub(crate) use limiter::Limiter;
+
 use crate::queries::QueryTask;
 use crate::shard::{Poll, Polled, Unavailable};
 use fairness::FairBacklog;
@@ -102,8 +104,6 @@ struct State {
     limits: BTreeMap<QueueKey, f64>,
     /// The lines with a rate limit, of the queue or of its fairness keys.
     limited: BTreeSet<QueueKey>,
-    /// Whether the fairness keys of all queues take turns.
-    is_fair: bool,
     /// The queues whose fairness keys operators have configured.
     fairness: BTreeMap<QueueKey, FairnessSettings>,
     /// The tasks of queues in which fairness keys matter.

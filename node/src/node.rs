@@ -7,10 +7,11 @@ mod embedded;
 mod health;
 mod threads;
 
+use crate::access::{Callers, Security};
 use crate::api::{self, Admin};
 use crate::clock::{Clock, RealClock};
 use crate::entropy::{Entropy, OsEntropy};
-use crate::http::{self, StartPage};
+use crate::http::{Pages, StartPage};
 use crate::open_files::{self, ConnectionLimits, Ports};
 use crate::shard::{Seed, Shard, ShardParts, StateRecord};
 use crate::sizes::Sizes;
@@ -22,8 +23,8 @@ use std::io;
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
+use steadfast_net::{Listener, Port, Tls};
 use steadfast_raft::transport::grpc::{self, GrpcTransport};
-use steadfast_raft::transport::listener::Listener;
 use steadfast_raft::{ApplyMode, Peer, RaftNode, RaftOptions, Timing, Transport, Watchdog};
 use steadfast_storage::directory::{Directory, DirectoryError, Identity};
 use steadfast_storage::disk::{Disk, RealDisk};
@@ -36,6 +37,7 @@ use tokio::sync::watch;
 use tokio::task::JoinHandle;
 use tokio::time::timeout;
 use tokio_util::sync::CancellationToken;
+use tokio_util::task::AbortOnDropHandle;
 
 /// Raft has its own threads, so that client calls cannot delay a heartbeat.
 const RAFT_THREADS: usize = 2;
@@ -209,19 +211,37 @@ impl Node {
     }
 
     /// As [`Node::start`], but with the given interfaces.
-    #[expect(
-        clippy::too_many_lines,
-        reason = "the order of the start, to be read top to bottom"
-    )]
     pub async fn start_with(
         options: NodeOptions,
         environment: Environment,
     ) -> Result<Node, StartError> {
+        Self::start_secured(options, environment, Security::default()).await
+    }
+
+    /// As [`Node::start_with`], with TLS, access control or an audit log.
+    #[expect(
+        clippy::too_many_lines,
+        reason = "the order of the start, to be read top to bottom"
+    )]
+    pub async fn start_secured(
+        options: NodeOptions,
+        mut environment: Environment,
+        security: Security,
+    ) -> Result<Node, StartError> {
         // 1. Ports: the most likely failure, and the cheapest to detect.
         let limits = ConnectionLimits::of(open_files::limit());
-        let grpc_listener = listen("gRPC", &options.grpc_address, limits.grpc).await?;
-        let raft_listener = listen("other nodes", &options.raft_address, limits.raft).await?;
-        let http_listener = listen("HTTP", &options.http_address, limits.http).await?;
+        let tls = security.tls.as_ref();
+        let (grpc, raft, http) = (
+            &options.grpc_address,
+            &options.raft_address,
+            &options.http_address,
+        );
+        let grpc_listener = listen("gRPC", grpc, limits.grpc, (Port::Shared, tls)).await?;
+        let raft_listener = listen("other nodes", raft, limits.raft, (Port::Peers, tls)).await?;
+        let http_listener = listen("HTTP", http, limits.http, (Port::Shared, tls)).await?;
+        if security.tls.is_some() {
+            environment.transport = Arc::new(security.dialer());
+        }
         let ports = [
             ("grpc", &grpc_listener),
             ("raft", &raft_listener),
@@ -237,13 +257,21 @@ impl Node {
             http: bound_address(http_listener.as_ref()),
         };
 
+        let (closing, ended) = (CancellationToken::new(), CancellationToken::new());
+        // Serves at once, because a supervisor must not take a long recovery for a dead process.
+        let pages = Pages::default();
+        let http = http_listener.map(|listener| {
+            let served = pages.clone().serve(listener, ended.clone());
+            AbortOnDropHandle::new(Watchdog::default().task("HTTP port", served))
+        });
+
         // 2. The data directory: takes its lock, and ties the directory to this node's identity.
         let mut directory = Directory::open(environment.disk.clone(), &options.data_dir)?;
         let wanted = identity(&options, &*environment.entropy);
         let identity = begin::establish(&mut directory, wanted, &environment)?;
 
         // 3. Log and state.
-        let (log, writer, recovered) = Log::open(
+        let (log, mut writer, recovered) = Log::open(
             environment.disk.clone(),
             &directory.log_dir(),
             environment.sizes.log(),
@@ -271,6 +299,8 @@ impl Node {
         };
         let (shard, machine, loops) = Shard::new(parts);
         let watchdog = shard.watchdog().clone();
+        let syncs = shard.telemetry().series.log_syncs.clone();
+        writer.on_sync(move |took| syncs.observe(took.as_secs_f64()));
         let threads_end = vec![
             run_writer(&environment, writer, &watchdog)?,
             run_keeper(environment.threads, keeper, &watchdog)?,
@@ -303,7 +333,6 @@ impl Node {
         let raft = watchdog.watched("start", raft).await?;
 
         // 5. Tasks that watch for failures, and the servers.
-        let (closing, ended) = (CancellationToken::new(), CancellationToken::new());
         let membership = become_member(raft.clone(), member_setup, watchdog.clone());
         let mut tasks = vec![
             watchdog.task("shard", loops.run(raft.clone())),
@@ -321,25 +350,21 @@ impl Node {
             admin: admin.clone(),
             client_address: client_address(&options, raft.peer()),
         };
-        let grpc = grpc_listener.map(|listener| {
-            let served = api::serve(
-                shard.clone(),
-                admin,
-                listener,
-                closing.clone().cancelled_owned(),
-            );
-            watchdog.task("gRPC port", fail_on_error(served))
-        });
-        if let Some(listener) = http_listener {
-            let health = Arc::new(NodeHealth::new(
-                raft.clone(),
-                shard.clone(),
-                counters,
-                ports,
-            ));
-            let served = http::serve(listener, health, start, ended.clone());
+        let callers = security.access.clone();
+        let callers =
+            callers.map(|it| Arc::new(Callers::new(it, shard.clone(), security.dialer())));
+        if let Some(http) = http {
+            let health = NodeHealth::new(raft.clone(), shard.clone(), counters, ports, &security);
+            pages.open(Arc::new(health), start, callers.clone(), watchdog.clone());
+            let served = async { http.await.map_err(io::Error::other)? };
             tasks.push(watchdog.task("HTTP port", fail_on_error(served)));
         }
+        let grpc = grpc_listener.map(|listener| {
+            let closed = closing.clone().cancelled_owned();
+            let served =
+                api::serve_secured(shard.clone(), admin, listener, security, callers, closed);
+            watchdog.task("gRPC port", fail_on_error(served))
+        });
         Ok(Node {
             shard,
             raft,
@@ -426,12 +451,15 @@ async fn listen(
     what: &'static str,
     address: &str,
     limit: u64,
+    (port, tls): (Port, Option<&Tls>),
 ) -> Result<Option<Listener>, StartError> {
     if address.is_empty() {
         return Ok(None);
     }
     match TcpListener::bind(address).await {
-        Ok(listener) => Ok(Some(Listener::new(listener, limit))),
+        Ok(listener) => Ok(Some(
+            Listener::new(listener, limit).serving(port, tls.cloned()),
+        )),
         Err(source) => Err(StartError::Listen {
             what,
             address: address.to_owned(),

@@ -3,10 +3,10 @@
 //! A node ends when it cannot create a file, so connections must never take the last descriptor.
 
 use crate::telemetry::Page;
-use rustix::process::{Resource, getrlimit, setrlimit};
+use rustix::process::{Resource, getrlimit};
 use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
-use steadfast_raft::transport::listener::PortCounts;
+use steadfast_net::PortCounts;
 
 /// Stands for "no limit". Linux allows a process this many files by default.
 const FILES_MAX: u64 = 1 << 20;
@@ -21,12 +21,13 @@ const RAFT_CONNECTIONS_MIN: u64 = 24;
 const HTTP_CONNECTIONS_MIN: u64 = 8;
 
 /// Raises the soft limit of this process to its hard limit. The usual soft limit is only 1,024.
+#[cfg(feature = "cli")]
 pub(crate) fn raise_limit() {
     let mut limits = getrlimit(Resource::Nofile);
     let wanted = limits.maximum.unwrap_or(FILES_MAX).min(FILES_MAX);
     if limit() < wanted {
         limits.current = Some(wanted);
-        if let Err(error) = setrlimit(Resource::Nofile, limits) {
+        if let Err(error) = rustix::process::setrlimit(Resource::Nofile, limits) {
             tracing::warn!(%error, limit = limit(), "cannot raise the limit of open files");
         }
     }
@@ -75,6 +76,9 @@ pub(crate) fn render(ports: &Ports, page: &mut Page) {
     family("connections_limit", "gauge", |port| port.limit);
     family("connections_refused_total", "counter", |port| {
         port.refused.load(Relaxed)
+    });
+    family("tls_handshake_errors_total", "counter", |port| {
+        port.failed_handshakes.load(Relaxed)
     });
     family("accept_errors_total", "counter", |port| {
         port.failed_accepts.load(Relaxed)

@@ -14,7 +14,7 @@ use crate::shard::{Shard, Unavailable};
 use registry::{Delivery, PendingQuery, Registry, Ticket};
 use std::collections::BTreeMap;
 use std::time::Duration;
-use steadfast_engine::id::{QueueKey, RunRef, TaskKind};
+use steadfast_engine::id::{NamespaceNumber, QueueKey, RunRef, TaskKind};
 use steadfast_engine::mutation::TaskToken;
 use steadfast_engine::read::namespace::setting;
 use steadfast_engine::read::{self, StoredRun};
@@ -129,8 +129,14 @@ impl Queries {
     }
 
     /// Passes on the answer to a direct query. Returns false when no client waits for the answer.
-    pub(crate) fn respond(&self, id: &str, answer: QueryAnswer) -> bool {
-        self.0.respond(id, answer)
+    pub(crate) fn respond(
+        &self,
+        namespace: NamespaceNumber,
+        id: &str,
+        answer: QueryAnswer,
+    ) -> bool {
+        // A worker can guess the ids of queries in other namespaces.
+        self.0.namespace_of(id) == Some(namespace) && self.0.respond(id, answer)
     }
 
     /// Makes the queries of a run check the run again after the end of a workflow task.

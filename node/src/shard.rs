@@ -37,12 +37,14 @@ mod soundness;
 mod unavailable;
 mod versions;
 mod watchers;
+mod work_metrics;
 mod worker_polls;
 
 pub use apply::Machine;
 pub use embedded::LeaderLoad;
 pub use exchange::Exchange;
 pub use forwarded::ForwardedPoll;
+#[cfg(feature = "cli")]
 pub(crate) use item::{LogItem, decode as decode_item};
 pub(crate) use office::Office;
 pub use parts::{Seed, ShardParts};
@@ -53,6 +55,7 @@ pub use steadfast_raft::Leadership;
 pub use unavailable::Unavailable;
 pub use versions::RaiseError;
 pub use worker_polls::OpenPoll;
+pub(crate) use worker_polls::worker_key;
 
 use crate::clock::ClusterTime;
 use crate::entropy::Entropy;
@@ -129,6 +132,8 @@ pub(crate) struct Core {
     /// Counts calls that wait for a run or an update to change.
     standing: embedded::WaitingCalls,
     applied: watch::Sender<u64>,
+    /// Changes when an API key is revoked.
+    revocations: watch::Sender<()>,
     disk_low: AtomicBool,
     pub(crate) watchdog: Watchdog,
     /// When this node last knew that there was a leader.
@@ -179,6 +184,7 @@ impl Shard {
             polls: AtomicU64::new(0),
             standing: embedded::WaitingCalls::default(),
             applied: watch::Sender::new(applied),
+            revocations: watch::Sender::new(()),
             disk_low: AtomicBool::new(false),
             watchdog,
             led_at: parking_lot::Mutex::new(Instant::now()),
@@ -415,6 +421,10 @@ impl Shard {
         &self.core.telemetry
     }
 
+    pub(crate) fn revocations(&self) -> watch::Receiver<()> {
+        self.core.revocations.subscribe()
+    }
+
     pub(crate) fn sizes(&self) -> &Sizes {
         &self.core.sizes
     }
@@ -508,6 +518,7 @@ impl ShardLoops {
                     worker_polls::watch(&core),
                     mark::purge_log(&core),
                     mark::watch_disk(&core),
+                    metrics::count_leaders(&core),
                 )
             };
             core.stopped.run_until_cancelled(loops).await;

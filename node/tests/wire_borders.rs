@@ -108,20 +108,22 @@ fn is_our_fault(status: &Status) -> bool {
 }
 
 /// Returns the served RPCs with their services, from rows like `start(StartRequest) ->
-/// StartResponse = handler;`.
+/// StartResponse: Write, Writer = handler;`.
 fn served() -> Vec<(String, String)> {
     let rows = include_str!("../src/api/service.rs").lines();
-    rows.filter_map(|row| {
-        let (head, handler) = row.split_once("Response = ")?;
-        let (rpc, _) = head.split_once('(')?.1.split_once("Request) -> ")?;
-        let service = if handler.starts_with("operator_service::") {
-            "/temporal.api.operatorservice.v1.OperatorService"
-        } else {
-            WORKFLOW_SERVICE
-        };
-        Some((rpc.to_owned(), service.to_owned()))
-    })
-    .collect()
+    let rows = rows.take_while(|row| !row.contains("ADMIN ="));
+    rows.filter(|row| !row.contains("!("))
+        .filter_map(|row| {
+            let (head, handler) = row.split_once(" = ")?;
+            let (rpc, _) = head.split_once('(')?.1.split_once("Request) -> ")?;
+            let service = if handler.starts_with("operator_service::") {
+                "/temporal.api.operatorservice.v1.OperatorService"
+            } else {
+                WORKFLOW_SERVICE
+            };
+            Some((rpc.to_owned(), service.to_owned()))
+        })
+        .collect()
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

@@ -3,10 +3,15 @@
 use crate::exchange::StatusExchange;
 use crate::peer::{NodeId, uuid_bytes, uuid_from};
 use crate::transport::{CONNECT_TIMEOUT, Lane, LinkError, RefusedReason, Transport, Wire};
+use crate::types::Types;
 use crate::wire::{Body, frame};
 use futures::StreamExt;
+use openraft::RaftMetrics;
+use openraft::async_runtime::WatchReceiver;
+use openraft::type_config::alias::WatchReceiverOf;
 use std::ops::RangeInclusive;
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
+use steadfast_net::PeerCertificate;
 use steadfast_proto::internal::raft::v1 as proto;
 use tokio::time::timeout;
 use uuid::Uuid;
@@ -27,6 +32,34 @@ pub(crate) struct Identity {
     pub(crate) group: u64,
     pub(crate) node_id: NodeId,
     pub(crate) node_uuid: Uuid,
+    pub(crate) members: Directory,
+}
+
+/// Finds the members' addresses in the newest membership, once Raft runs.
+#[derive(Clone, Default)]
+pub(crate) struct Directory(pub(crate) OnceLock<WatchReceiverOf<Types, RaftMetrics<Types>>>);
+
+impl std::fmt::Debug for Directory {
+    fn fmt(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        formatter.write_str("Directory")
+    }
+}
+
+impl Directory {
+    fn raft_address(&self, id: NodeId, uuid: Uuid) -> Option<String> {
+        let metrics = self.0.get()?.borrow_watched();
+        let member = metrics.membership_config.get_node(&id)?;
+        (member.node_uuid == uuid && !uuid.is_nil()).then(|| member.raft_address.clone())
+    }
+
+    /// Returns a target with its member's present address. openraft keeps the one that it saw first.
+    pub(crate) fn present(&self, target: &Target) -> Target {
+        let address = self.raft_address(target.node_id, target.node_uuid);
+        Target {
+            address: address.unwrap_or_else(|| target.address.clone()),
+            ..*target
+        }
+    }
 }
 
 /// The node that a lane should reach.
@@ -50,7 +83,8 @@ pub(crate) async fn open(
     target: &Target,
     lane: Lane,
 ) -> Result<Wire, LinkError> {
-    timeout(CONNECT_TIMEOUT, greet(transport, me, target, lane))
+    let target = me.members.present(target);
+    timeout(CONNECT_TIMEOUT, greet(transport, me, &target, lane))
         .await
         .unwrap_or_else(|_| {
             Err(LinkError::Unreachable(format!(
@@ -129,6 +163,7 @@ pub(crate) struct Caller {
 pub(crate) async fn receive(
     wire: &mut Wire,
     me: &Identity,
+    certificate: Option<PeerCertificate>,
     known: impl Fn(NodeId) -> Option<Uuid>,
 ) -> Result<Caller, LinkError> {
     let first = timeout(CONNECT_TIMEOUT, wire.receiver.next()).await;
@@ -138,7 +173,8 @@ pub(crate) async fn receive(
     else {
         return Err(LinkError::Protocol("no hello".to_owned()));
     };
-    let verdict = check_hello(&hello, me, known);
+    let verdict = check_hello(&hello, me, known)
+        .and_then(|caller| check_name(&hello, me, certificate.as_ref()).map(|()| caller));
     let answer = match &verdict {
         Ok(_) => Body::Welcome(proto::Welcome {
             node_id: me.node_id,
@@ -155,6 +191,26 @@ pub(crate) async fn receive(
         .await
         .map_err(|_| LinkError::Broken)?;
     verdict.map_err(|(reason, message)| refused(reason, message))
+}
+
+/// Refuses a member whose certificate lacks the host of its Raft address. A node that joins has no
+/// address yet; the leader checks its certificate when it connects to that node.
+fn check_name(
+    hello: &proto::Hello,
+    me: &Identity,
+    certificate: Option<&PeerCertificate>,
+) -> Result<(), (RefusedReason, String)> {
+    let Some(certificate) = certificate else {
+        return Ok(());
+    };
+    let id = hello.from;
+    match me.members.raft_address(id, uuid_from(&hello.from_uuid)) {
+        Some(address) if !certificate.names(&address) => Err((
+            RefusedReason::Protocol,
+            format!("the peer certificate of node {id} lacks the host of its address {address}"),
+        )),
+        Some(_) | None => Ok(()),
+    }
 }
 
 /// Returns the newest version that both sides speak.

@@ -19,6 +19,7 @@ use proto::answer::Answer;
 use proto::call::Call;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
+use steadfast_net::PeerCertificate;
 use steadfast_proto::internal::raft::v1 as proto;
 use tokio::runtime::Handle;
 use tokio::sync::{Semaphore, mpsc, watch};
@@ -89,6 +90,11 @@ impl Inbound {
 
     /// Serves a lane until one end closes it.
     pub fn accept(&self, wire: Wire) {
+        self.accept_from(wire, None);
+    }
+
+    /// Serves the lane of a caller who may have shown a certificate.
+    pub(crate) fn accept_from(&self, wire: Wire, certificate: Option<PeerCertificate>) {
         let Ok(permit) = self.shared.lanes.clone().try_acquire_owned() else {
             tracing::warn!(
                 "closed a Raft connection, because {MAX_LANES} are open; check that only the \
@@ -101,7 +107,7 @@ impl Inbound {
         let mut stopping = shared.stopping.clone();
         let lane = async move {
             tokio::select! {
-                () = shared.serve(wire) => {}
+                () = shared.serve(wire, certificate) => {}
                 _ = stopping.wait_for(|stopping| *stopping) => {}
             }
             drop(permit);
@@ -116,9 +122,10 @@ impl Inbound {
 }
 
 impl Shared {
-    async fn serve(&self, mut wire: Wire) {
+    async fn serve(&self, mut wire: Wire, certificate: Option<PeerCertificate>) {
         let known = |node: NodeId| exchange::known_uuid(&self.served.raft, node);
-        let caller = match handshake::receive(&mut wire, &self.served.identity, known).await {
+        let greeted = handshake::receive(&mut wire, &self.served.identity, certificate, known);
+        let caller = match greeted.await {
             Ok(caller) => caller,
             // This node has taken the address of a lost one. The caller logs that it misses that node.
             Err(LinkError::Refused {

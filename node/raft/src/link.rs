@@ -64,7 +64,7 @@ impl Links {
         deadline: Duration,
     ) -> Result<Answer, LinkError> {
         let (answer, answered) = oneshot::channel();
-        let requests = self.requests(target);
+        let requests = self.requests(&self.identity.members.present(target));
         match requests.try_send(Request { call, answer }) {
             Ok(()) => {}
             Err(mpsc::error::TrySendError::Full(_)) => return Err(LinkError::Busy),

@@ -2,6 +2,7 @@
 //! has caught up.
 
 use crate::exchange::{self, Exchanger};
+use crate::handshake::Target;
 use crate::peer::{NodeId, Peer};
 use crate::reach::{is_majority, probe};
 use crate::state_machine::Machine;
@@ -244,6 +245,40 @@ pub(crate) async fn remove(
     } else {
         change(raft, ChangeMembers::RemoveNodes(ids)).await
     }
+}
+
+/// Replaces the addresses of a member. `peer` is what the node at the new address said of itself.
+pub(crate) async fn update(
+    raft: &Raft,
+    exchanger: &Exchanger,
+    id: NodeId,
+    peer: Peer,
+) -> Result<(), MembershipError> {
+    let known = current(raft).peers.remove(&id);
+    let refused = |why: &str| Err(MembershipError::Refused(format!("node {id} {why}")));
+    match known {
+        None => return refused("is not a member"),
+        // Another node under this id could vote a second time.
+        Some(known) if known.node_uuid != peer.node_uuid => {
+            return refused("has another data directory than the node at that address");
+        }
+        Some(known) if known.raft_address != peer.raft_address => {
+            let old = Target {
+                node_id: id,
+                address: known.raft_address,
+                node_uuid: uuid::Uuid::nil(),
+            };
+            let there = exchanger.exchange_with(&old).await;
+            if there.is_ok_and(|there| crate::exchange::peer_of(&there).raft_address == old.address)
+            {
+                let address = old.address;
+                return refused(&format!("still runs at {address}; a copy would vote twice"));
+            }
+        }
+        Some(_) => {}
+    }
+    require_majority(exchanger, &format!("update node {id}"), |_| {}).await?;
+    change(raft, ChangeMembers::SetNodes([(id, peer)].into())).await
 }
 
 /// Refuses a learner that is behind or does not answer. A dead learner of an idle cluster lacks no

@@ -1,11 +1,12 @@
 //! The handle through which the node uses Raft.
 
+mod members;
 mod snapshots;
 
 use crate::bootstrap::{self, BootstrapError, Bootstrapped};
 use crate::config::RaftOptions;
-use crate::exchange::{Exchanger, StatusExchange, peer_of};
-use crate::handshake::{Identity, Target};
+use crate::exchange::{Exchanger, StatusExchange};
+use crate::handshake::Identity;
 use crate::inbound::{Inbound, Served};
 use crate::leadership::{self, Leadership};
 use crate::link::Links;
@@ -33,7 +34,6 @@ use tokio::runtime::Handle;
 use tokio::sync::{oneshot, watch};
 use tokio::task::{AbortHandle, JoinHandle};
 use tokio::time::timeout;
-use uuid::Uuid;
 
 /// Limits how long `shutdown` waits for the apply thread to finish its batch.
 const APPLY_STOP_TIMEOUT: Duration = Duration::from_secs(10);
@@ -277,72 +277,6 @@ impl RaftNode {
         .await
     }
 
-    /// Adds the new node that listens at `address` as a learner, and asks that node for its other
-    /// addresses. Returns when the change is committed. The new node catches up later.
-    pub async fn add_learner_at(&self, id: NodeId, address: &str) -> Result<(), MembershipError> {
-        let target = Target {
-            node_id: id,
-            address: address.to_owned(),
-            node_uuid: Uuid::nil(),
-        };
-        let exchanger = self.exchanger().clone();
-        let asked = self.task("ask a new node", async move {
-            exchanger.exchange_with(&target).await
-        });
-        let asked = asked.await.map_err(|_| MembershipError::Stopped)?;
-        let exchange = asked.map_err(|error| {
-            MembershipError::Refused(format!("node {id} at {address}: {error}"))
-        })?;
-        let new = exchange.pristine || exchange.joins;
-        if !new && !self.members().peers.contains_key(&id) {
-            return Err(MembershipError::Refused(format!(
-                "node {id} at {address} has data already; a node that joins begins with an empty \
-                 --data-dir"
-            )));
-        }
-        let peer = peer_of(&exchange);
-        let machine = self.inner.machine.clone();
-        self.change(move |raft| async move {
-            membership::begin_learner(&raft, &machine, id, peer).await
-        })
-        .await
-    }
-
-    /// Gives a vote to a learner that has caught up.
-    pub async fn promote(&self, id: NodeId) -> Result<(), MembershipError> {
-        let exchanger = self.exchanger().clone();
-        self.change(move |raft| async move { membership::promote(&raft, &exchanger, id).await })
-            .await
-    }
-
-    /// Removes a member for good. Its id cannot be used again.
-    pub async fn remove(&self, id: NodeId) -> Result<(), MembershipError> {
-        let exchanger = self.exchanger().clone();
-        self.change(move |raft| async move { membership::remove(&raft, &exchanger, id).await })
-            .await
-    }
-
-    /// Runs a membership change to its end even if the caller drops the future, because a change
-    /// must not stop half-way.
-    async fn change<F>(
-        &self,
-        change: impl FnOnce(Raft) -> F + Send + 'static,
-    ) -> Result<(), MembershipError>
-    where
-        F: Future<Output = Result<(), MembershipError>> + Send + 'static,
-    {
-        let Ok(guard) = self.inner.changing.clone().try_lock_owned() else {
-            return Err(MembershipError::InProgress);
-        };
-        let raft = self.inner.raft.clone();
-        let task = self.task("membership change", async move {
-            let result = change(raft).await;
-            drop(guard);
-            result
-        });
-        task.await.unwrap_or(Err(MembershipError::Stopped))
-    }
-
     /// Hands the leadership to `to`, or else to the voter with the newest log. Returns whether this
     /// node has stopped leading within the time limit `within`.
     pub async fn transfer_leader(&self, to: Option<NodeId>, within: Duration) -> bool {
@@ -464,6 +398,7 @@ async fn start(
     let raft = raft
         .await
         .map_err(|error| StartError::Storage(error.to_string()))?;
+    links.identity.members.0.get_or_init(|| raft.metrics());
 
     let (stopping, is_stopping) = watch::channel(false);
     let (leadership, leadership_now) = watch::channel(Leadership::default());
@@ -512,9 +447,8 @@ async fn start(
         tasks,
         machine_ended: Mutex::new(Some(machine_ended)),
     };
-    Ok(RaftNode {
-        inner: Arc::new(inner),
-    })
+    let inner = Arc::new(inner);
+    Ok(RaftNode { inner })
 }
 
 async fn is_new(raft: &Raft) -> Result<bool, StartError> {
@@ -534,5 +468,6 @@ fn identity_of(options: &RaftOptions, status: &Arc<dyn StatusExchange>) -> Ident
         group: options.group,
         node_id: options.node_id,
         node_uuid: options.peer.node_uuid,
+        members: Default::default(),
     }
 }

@@ -179,7 +179,7 @@ fn describe_move(node: NodeId, known: &Peer, own: &Peer) -> Option<String> {
     (!moved.is_empty()).then(|| {
         format!(
             "the cluster knows other addresses of node {node}: {}; start the node with these \
-             addresses, or replace it",
+             addresses, or run `steadfast cluster update-member`",
             moved.join(", ")
         )
     })

@@ -94,11 +94,11 @@ mod tests {
     #[test]
     fn a_distant_peer_is_reported_once_with_an_interval_that_fits() {
         let mut trips = RoundTrips::new(Timing::default());
-        assert_eq!(recommended(&mut trips, 2, ms(50)), []);
+        assert!(recommended(&mut trips, 2, ms(50)).is_empty());
         assert_eq!(recommended(&mut trips, 3, ms(80)), [ms(175)]);
-        assert_eq!(recommended(&mut trips, 2, ms(80)), []);
+        assert!(recommended(&mut trips, 2, ms(80)).is_empty());
         let mut fitting = RoundTrips::new(Timing::of_heartbeat(ms(175)));
-        assert_eq!(recommended(&mut fitting, 3, ms(80)), []);
+        assert!(recommended(&mut fitting, 3, ms(80)).is_empty());
         assert_eq!(trips.all(), BTreeMap::from([(2, ms(80)), (3, ms(80))]));
     }
 

@@ -2,7 +2,6 @@
 //! interpret the frames.
 
 pub mod grpc;
-pub mod listener;
 pub mod memory;
 
 use futures::Stream;

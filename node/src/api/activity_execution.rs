@@ -7,8 +7,6 @@ use super::{Api, RequiredState, validate};
 use crate::shard::{Class, View};
 use steadfast_engine::id::RunRef;
 use steadfast_engine::read::activity::{self, StoredActivityRun};
-use steadfast_engine::read::namespace;
-use steadfast_engine::rules::Rule;
 use steadfast_engine::{Mutation, Reply};
 use steadfast_proto::temporal::common::v1::{Link, link};
 use steadfast_proto::temporal::workflowservice::v1 as wire;
@@ -22,8 +20,7 @@ pub(crate) async fn start_activity_execution(
     let mut request = request.into_inner();
     api.namespace(&request.namespace, RequiredState::Registered)
         .await?;
-    validate::start_activity(&request, &api.limits()?)?;
-    require_engine(api)?;
+    validate::start_activity(&request, &api.limits_in(&request.namespace)?)?;
     if request.request_id.is_empty() {
         request.request_id = api.uuid();
     }
@@ -46,24 +43,6 @@ pub(crate) async fn start_activity_execution(
         }
         other => Err(Api::unexpected_reply(&other)),
     }
-}
-
-/// Refuses a call until the engine version in force knows standalone activities.
-pub(super) fn require_engine(api: &Api) -> Result<(), Status> {
-    require_rule(api, Rule::StandaloneActivities)
-}
-
-/// Refuses a call that needs a rule which is not in force yet.
-pub(super) fn require_rule(api: &Api, rule: Rule) -> Result<(), Status> {
-    let meta = namespace::meta(&api.shard.view()).map_err(|fault| convert_fault(&fault))?;
-    if meta.follows(rule) {
-        return Ok(());
-    }
-    let version = rule.since();
-    Err(Status::unimplemented(format!(
-        "this call needs engine version {version}: upgrade all nodes, then run `steadfast cluster \
-         raise-engine-version`"
-    )))
 }
 
 /// Returns the run that a call names, and a view of the newest state.
@@ -243,7 +222,7 @@ async fn check_end_request(
     validate::length(request_id, "request ID", &limits)?;
     validate::length(identity, "identity", &limits)?;
     validate::reason(reason)?;
-    require_engine(api)
+    Ok(())
 }
 
 pub(crate) async fn delete_activity_execution(
@@ -254,7 +233,6 @@ pub(crate) async fn delete_activity_execution(
     api.namespace(&request.namespace, RequiredState::Open)
         .await?;
     validate::activity_execution(&request.activity_id, &request.run_id, &api.limits()?)?;
-    require_engine(api)?;
     let mutation = Mutation::DeleteActivityExecution(request.into());
     api.propose_without_reply(Class::Drains, mutation).await?;
     Ok(wire::DeleteActivityExecutionResponse {})

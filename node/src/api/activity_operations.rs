@@ -2,7 +2,6 @@
 //! two calls. The older call names activities of a workflow, by id, by type or all at once. The
 //! newer one names one activity, of a workflow or standalone.
 
-use super::activity_execution::{require_engine, require_rule};
 use super::status::invalid;
 use super::{Api, RequiredState, validate};
 use crate::shard::Class;
@@ -84,9 +83,8 @@ async fn operate(
     selection: ActivitySelection,
     operation: ActivityOperation,
 ) -> Result<Reply, Status> {
-    require_engine(api)?;
     validate::length(&request_id, "request ID", &api.limits()?)?;
-    let mutation = if request_id.is_empty() || require_rule(api, Rule::RepeatedRequests).is_err() {
+    let mutation = if request_id.is_empty() || api.require_rule(Rule::RepeatedRequests).is_err() {
         Mutation::OperateActivities {
             selection,
             operation,

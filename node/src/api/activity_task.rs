@@ -239,7 +239,10 @@ async fn propose_failure(
     {
         return Err(invalid("Failure must have ApplicationFailureInfo."));
     }
-    let limits = api.limits()?;
+    let limits = match &target {
+        ActivityTarget::Token(token) => api.limits_of(token.run.namespace)?,
+        ActivityTarget::Id { namespace, .. } => api.limits_in(namespace)?,
+    };
     validate::id_length(&request.identity, "Identity", &limits)?;
     // Data over the limits is replaced by a failure of the server, which the worker gets in its
     // answer.

@@ -1,7 +1,8 @@
 //! The AdminService, with which operators and tests ask one node.
 
+use super::stack::note;
 use super::status::{convert_fault, convert_refusal};
-use super::{Api, quarantine, validate};
+use super::{Api, validate};
 use crate::shard::Class;
 use bytes::{Bytes, BytesMut};
 use std::sync::Arc;
@@ -9,10 +10,9 @@ use steadfast_engine::Mutation;
 use steadfast_engine::read::history::{self, PAGE_BATCHES_MAX};
 use steadfast_engine::read::{namespace, resolve};
 use steadfast_proto::internal::admin::v1 as wire;
-use steadfast_proto::internal::admin::v1::admin_service_server::AdminService;
 use steadfast_proto::temporal::common::v1::WorkflowExecution;
 use tonic::codegen::BoxStream;
-use tonic::{Request, Response, Status};
+use tonic::{Request, Status};
 
 /// Reads and changes the cluster for the AdminService.
 #[tonic::async_trait]
@@ -33,6 +33,13 @@ pub trait Admin: std::fmt::Debug + Send + Sync + 'static {
     /// # Errors
     /// [`AdminError`], whose text is one line for the operator.
     async fn promote_member(&self, id: u64) -> Result<(), AdminError>;
+    /// Takes the addresses of a member that already listens at this Raft address.
+    ///
+    /// # Errors
+    /// [`AdminError`], whose text is one line for the operator.
+    async fn update_member(&self, id: u64, _raft_address: &str) -> Result<(), AdminError> {
+        Err(AdminError::Refused(format!("node {id} cannot move")))
+    }
     /// Takes a member out.
     ///
     /// # Errors
@@ -109,182 +116,184 @@ pub(crate) struct AdminApi {
     pub(crate) admin: Arc<dyn Admin>,
 }
 
-#[tonic::async_trait]
-impl AdminService for AdminApi {
-    async fn status(
-        &self,
-        _: Request<wire::StatusRequest>,
-    ) -> Result<Response<wire::StatusResponse>, Status> {
-        Ok(Response::new(self.admin.status().await))
+impl std::ops::Deref for AdminApi {
+    type Target = Api;
+    fn deref(&self) -> &Api {
+        &self.api
     }
+}
 
-    async fn health(
-        &self,
-        _: Request<wire::HealthRequest>,
-    ) -> Result<Response<wire::HealthResponse>, Status> {
-        Ok(Response::new(self.admin.health().await))
+pub(super) async fn status(
+    api: &AdminApi,
+    _: Request<wire::StatusRequest>,
+) -> Result<wire::StatusResponse, Status> {
+    Ok(api.admin.status().await)
+}
+
+pub(super) async fn health(
+    api: &AdminApi,
+    _: Request<wire::HealthRequest>,
+) -> Result<wire::HealthResponse, Status> {
+    Ok(api.admin.health().await)
+}
+
+pub(super) async fn add_member(
+    api: &AdminApi,
+    request: Request<wire::AddMemberRequest>,
+) -> Result<wire::AddMemberResponse, Status> {
+    let id = request.get_ref().member.as_ref().map(|member| member.id);
+    note(&request, id.unwrap_or_default());
+    let Some(member) = request.into_inner().member else {
+        return Err(Status::invalid_argument("member is not set"));
+    };
+    api.admin.add_member(member).await.map_err(convert_error)?;
+    Ok(wire::AddMemberResponse {})
+}
+
+pub(super) async fn promote_member(
+    api: &AdminApi,
+    request: Request<wire::PromoteMemberRequest>,
+) -> Result<wire::PromoteMemberResponse, Status> {
+    note(&request, request.get_ref().id);
+    api.admin
+        .promote_member(request.into_inner().id)
+        .await
+        .map_err(convert_error)?;
+    Ok(wire::PromoteMemberResponse {})
+}
+
+pub(super) async fn remove_member(
+    api: &AdminApi,
+    request: Request<wire::RemoveMemberRequest>,
+) -> Result<wire::RemoveMemberResponse, Status> {
+    note(&request, request.get_ref().id);
+    api.admin
+        .remove_member(request.into_inner().id)
+        .await
+        .map_err(convert_error)?;
+    Ok(wire::RemoveMemberResponse {})
+}
+
+pub(super) async fn transfer_leader(
+    api: &AdminApi,
+    request: Request<wire::TransferLeaderRequest>,
+) -> Result<wire::TransferLeaderResponse, Status> {
+    api.admin
+        .transfer_leader(request.into_inner().to)
+        .await
+        .map_err(convert_error)?;
+    Ok(wire::TransferLeaderResponse {})
+}
+
+pub(super) async fn raise_engine_version(
+    api: &AdminApi,
+    request: Request<wire::RaiseEngineVersionRequest>,
+) -> Result<wire::RaiseEngineVersionResponse, Status> {
+    let to = request.into_inner().to;
+    let engine_version = api
+        .admin
+        .raise_engine_version(to)
+        .await
+        .map_err(convert_error)?;
+    Ok(wire::RaiseEngineVersionResponse { engine_version })
+}
+
+pub(super) async fn take_mark(
+    api: &AdminApi,
+    _: Request<wire::TakeMarkRequest>,
+) -> Result<wire::TakeMarkResponse, Status> {
+    let index = api.admin.take_mark().await.map_err(convert_error)?;
+    Ok(wire::TakeMarkResponse { index })
+}
+
+pub(super) async fn backup(
+    api: &AdminApi,
+    request: Request<wire::BackupRequest>,
+) -> Result<BackupStream, Status> {
+    let request = request.into_inner();
+    let limit = steadfast_storage::state::BackupWriter::MAX_HELD_FILES;
+    if request.held.len() > limit {
+        let text = format!("a backup request names at most {limit} files");
+        return Err(Status::invalid_argument(text));
     }
+    let parts = api.admin.update_backup(request).await;
+    parts.map_err(convert_error)
+}
 
-    async fn add_member(
-        &self,
-        request: Request<wire::AddMemberRequest>,
-    ) -> Result<Response<wire::AddMemberResponse>, Status> {
-        let Some(member) = request.into_inner().member else {
-            return Err(Status::invalid_argument("member is not set"));
-        };
-        self.admin.add_member(member).await.map_err(convert_error)?;
-        Ok(Response::new(wire::AddMemberResponse {}))
-    }
+pub(super) async fn digest(
+    api: &AdminApi,
+    _: Request<wire::DigestRequest>,
+) -> Result<wire::DigestResponse, Status> {
+    Ok(wire::DigestResponse {
+        digests: api.admin.digests(),
+    })
+}
 
-    async fn promote_member(
-        &self,
-        request: Request<wire::PromoteMemberRequest>,
-    ) -> Result<Response<wire::PromoteMemberResponse>, Status> {
-        self.admin
-            .promote_member(request.into_inner().id)
-            .await
-            .map_err(convert_error)?;
-        Ok(Response::new(wire::PromoteMemberResponse {}))
-    }
+pub(super) async fn get_config(
+    api: &AdminApi,
+    _: Request<wire::GetConfigRequest>,
+) -> Result<wire::GetConfigResponse, Status> {
+    let view = api.read().await?;
+    let values = namespace::settings(&view).map_err(|fault| convert_fault(&fault))?;
+    Ok(wire::GetConfigResponse { values })
+}
 
-    async fn remove_member(
-        &self,
-        request: Request<wire::RemoveMemberRequest>,
-    ) -> Result<Response<wire::RemoveMemberResponse>, Status> {
-        self.admin
-            .remove_member(request.into_inner().id)
-            .await
-            .map_err(convert_error)?;
-        Ok(Response::new(wire::RemoveMemberResponse {}))
-    }
+pub(super) async fn set_config(
+    api: &AdminApi,
+    request: Request<wire::SetConfigRequest>,
+) -> Result<wire::SetConfigResponse, Status> {
+    note(&request, &request.get_ref().key);
+    let wire::SetConfigRequest { key, value } = request.into_inner();
+    let mutation = Mutation::SetConfig { key, value };
+    api.propose_without_reply(Class::Drains, mutation).await?;
+    Ok(wire::SetConfigResponse {})
+}
 
-    async fn transfer_leader(
-        &self,
-        request: Request<wire::TransferLeaderRequest>,
-    ) -> Result<Response<wire::TransferLeaderResponse>, Status> {
-        self.admin
-            .transfer_leader(request.into_inner().to)
-            .await
-            .map_err(convert_error)?;
-        Ok(Response::new(wire::TransferLeaderResponse {}))
-    }
-
-    async fn raise_engine_version(
-        &self,
-        request: Request<wire::RaiseEngineVersionRequest>,
-    ) -> Result<Response<wire::RaiseEngineVersionResponse>, Status> {
-        let to = request.into_inner().to;
-        let engine_version = self
-            .admin
-            .raise_engine_version(to)
-            .await
-            .map_err(convert_error)?;
-        Ok(Response::new(wire::RaiseEngineVersionResponse {
-            engine_version,
-        }))
-    }
-
-    async fn take_mark(
-        &self,
-        _: Request<wire::TakeMarkRequest>,
-    ) -> Result<Response<wire::TakeMarkResponse>, Status> {
-        let index = self.admin.take_mark().await.map_err(convert_error)?;
-        Ok(Response::new(wire::TakeMarkResponse { index }))
-    }
-
-    async fn backup(
-        &self,
-        request: Request<wire::BackupRequest>,
-    ) -> Result<Response<BackupStream>, Status> {
-        let request = request.into_inner();
-        let limit = steadfast_storage::state::BackupWriter::MAX_HELD_FILES;
-        if request.held.len() > limit {
-            let text = format!("a backup request names at most {limit} files");
-            return Err(Status::invalid_argument(text));
+/// Reads this node's own applied state, never the leader's.
+pub(super) async fn local_history(
+    api: &AdminApi,
+    request: Request<wire::LocalHistoryRequest>,
+) -> Result<wire::LocalHistoryResponse, Status> {
+    note(&request, &request.get_ref().workflow_id);
+    let request = request.into_inner();
+    let execution = WorkflowExecution {
+        workflow_id: request.workflow_id,
+        run_id: request.run_id,
+    };
+    let target = validate::execution(&request.namespace, Some(&execution))?;
+    let view = api.shard.view();
+    let to_status = |fault| convert_fault(&fault);
+    let namespace = namespace::by_name(&view, &request.namespace)
+        .map_err(to_status)?
+        .ok_or_else(|| super::status::namespace_not_found(&request.namespace))?;
+    let run = resolve(&view, namespace.number, &target.workflow_id, &target.run_id)
+        .map_err(to_status)?
+        .map_err(convert_refusal)?;
+    let (mut events, mut from) = (BytesMut::new(), 1);
+    loop {
+        let page = history::forward(&view, &run, from, run.next_event_id - 1, PAGE_BATCHES_MAX)
+            .map_err(to_status)?;
+        events.extend_from_slice(&page.events);
+        match page.next {
+            Some(next) => from = next,
+            None => break,
         }
-        let parts = self.admin.update_backup(request).await;
-        parts.map(Response::new).map_err(convert_error)
+        tokio::task::yield_now().await;
     }
+    Ok(wire::LocalHistoryResponse {
+        applied: view.applied(),
+        run_id: run.run_id.clone(),
+        history: Bytes::from(events),
+    })
+}
 
-    async fn digest(
-        &self,
-        _: Request<wire::DigestRequest>,
-    ) -> Result<Response<wire::DigestResponse>, Status> {
-        Ok(Response::new(wire::DigestResponse {
-            digests: self.admin.digests(),
-        }))
-    }
-
-    async fn get_config(
-        &self,
-        _: Request<wire::GetConfigRequest>,
-    ) -> Result<Response<wire::GetConfigResponse>, Status> {
-        let view = self.api.read().await?;
-        let values = namespace::settings(&view).map_err(|fault| convert_fault(&fault))?;
-        Ok(Response::new(wire::GetConfigResponse { values }))
-    }
-
-    async fn set_config(
-        &self,
-        request: Request<wire::SetConfigRequest>,
-    ) -> Result<Response<wire::SetConfigResponse>, Status> {
-        let wire::SetConfigRequest { key, value } = request.into_inner();
-        let mutation = Mutation::SetConfig { key, value };
-        self.api
-            .propose_without_reply(Class::Drains, mutation)
-            .await?;
-        Ok(Response::new(wire::SetConfigResponse {}))
-    }
-
-    async fn list_quarantined(
-        &self,
-        request: Request<wire::ListQuarantinedRequest>,
-    ) -> Result<Response<wire::ListQuarantinedResponse>, Status> {
-        quarantine::list(&self.api, &request.get_ref().page_token).map(Response::new)
-    }
-
-    async fn release_quarantined(
-        &self,
-        request: Request<wire::ReleaseQuarantinedRequest>,
-    ) -> Result<Response<wire::ReleaseQuarantinedResponse>, Status> {
-        quarantine::release(&self.api, &request.get_ref().handle).await?;
-        Ok(Response::new(wire::ReleaseQuarantinedResponse {}))
-    }
-
-    /// Reads this node's own applied state, never the leader's.
-    async fn local_history(
-        &self,
-        request: Request<wire::LocalHistoryRequest>,
-    ) -> Result<Response<wire::LocalHistoryResponse>, Status> {
-        let request = request.into_inner();
-        let execution = WorkflowExecution {
-            workflow_id: request.workflow_id,
-            run_id: request.run_id,
-        };
-        let target = validate::execution(&request.namespace, Some(&execution))?;
-        let view = self.api.shard.view();
-        let to_status = |fault| convert_fault(&fault);
-        let namespace = namespace::by_name(&view, &request.namespace)
-            .map_err(to_status)?
-            .ok_or_else(|| super::status::namespace_not_found(&request.namespace))?;
-        let run = resolve(&view, namespace.number, &target.workflow_id, &target.run_id)
-            .map_err(to_status)?
-            .map_err(convert_refusal)?;
-        let (mut events, mut from) = (BytesMut::new(), 1);
-        loop {
-            let page = history::forward(&view, &run, from, run.next_event_id - 1, PAGE_BATCHES_MAX)
-                .map_err(to_status)?;
-            events.extend_from_slice(&page.events);
-            match page.next {
-                Some(next) => from = next,
-                None => break,
-            }
-            tokio::task::yield_now().await;
-        }
-        Ok(Response::new(wire::LocalHistoryResponse {
-            applied: view.applied(),
-            run_id: run.run_id.clone(),
-            history: Bytes::from(events),
-        }))
-    }
+pub(super) async fn update_member(
+    api: &AdminApi,
+    request: Request<wire::UpdateMemberRequest>,
+) -> Result<wire::UpdateMemberResponse, Status> {
+    note(&request, request.get_ref().id);
+    let wire::UpdateMemberRequest { id, raft_address } = request.into_inner();
+    let updated = api.admin.update_member(id, &raft_address).await;
+    updated.map_err(convert_error)?;
+    Ok(wire::UpdateMemberResponse {})
 }

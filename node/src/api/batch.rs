@@ -1,6 +1,5 @@
 //! Batch jobs: start, stop, describe.
 
-use super::activity_execution::require_rule;
 use super::status::{convert_fault, convert_refusal, invalid};
 use super::{Api, RequiredState, validate};
 use crate::shard::Class;
@@ -8,7 +7,6 @@ use steadfast_engine::Mutation;
 use steadfast_engine::read::batch;
 use steadfast_engine::read::target::workflow_not_found;
 use steadfast_engine::read::visibility::Statement;
-use steadfast_engine::rules::Rule;
 use steadfast_proto::temporal::workflowservice::v1 as wire;
 use tonic::{Request, Status};
 
@@ -22,12 +20,11 @@ pub(crate) async fn start_batch_operation(
     let request = request.into_inner();
     api.namespace(&request.namespace, RequiredState::Open)
         .await?;
-    validate::start_batch_operation(&request, &api.limits()?)?;
+    validate::start_batch_operation(&request, &api.limits_in(&request.namespace)?)?;
     let readers = api.shard.readers();
     readers
         .parse(&request.visibility_query, check_query)
         .await??;
-    require_rule(api, Rule::BatchJobs)?;
     let mutation = Mutation::StartBatchOperation(request.into());
     api.propose_without_reply(Class::Fills, mutation).await?;
     Ok(wire::StartBatchOperationResponse {})
@@ -47,7 +44,6 @@ pub(crate) async fn stop_batch_operation(
     if request.reason.len() > REASON_BYTES_MAX {
         return Err(invalid("Reason length exceeds limit."));
     }
-    require_rule(api, Rule::BatchJobs)?;
     let mutation = Mutation::StopBatchOperation(request.into());
     api.propose_without_reply(Class::Drains, mutation).await?;
     Ok(wire::StopBatchOperationResponse {})

@@ -22,7 +22,7 @@ pub(crate) async fn start_workflow_execution(
     let mut request = request.into_inner();
     api.namespace(&request.namespace, RequiredState::Registered)
         .await?;
-    validate::start(&request, &api.limits()?)?;
+    validate::start(&request, &api.limits_in(&request.namespace)?)?;
     if request.request_id.is_empty() {
         request.request_id = api.uuid();
     }
@@ -73,7 +73,7 @@ pub(crate) async fn signal_with_start_workflow_execution(
     let mut request = request.into_inner();
     api.namespace(&request.namespace, RequiredState::Registered)
         .await?;
-    validate::signal_with_start(&request, &api.limits()?)?;
+    validate::signal_with_start(&request, &api.limits_in(&request.namespace)?)?;
     if request.request_id.is_empty() {
         request.request_id = api.uuid();
     }
@@ -102,7 +102,7 @@ pub(crate) async fn signal_workflow_execution(
     let request = request.into_inner();
     api.namespace(&request.namespace, RequiredState::Open)
         .await?;
-    validate::signal(&request, &api.limits()?)?;
+    validate::signal(&request, &api.limits_in(&request.namespace)?)?;
     match api
         .propose(
             Class::Fills,
@@ -138,7 +138,7 @@ pub(crate) async fn terminate_workflow_execution(
     let mut request = request.into_inner();
     api.namespace(&request.namespace, RequiredState::Open)
         .await?;
-    validate::terminate(&request, &api.limits()?)?;
+    validate::terminate(&request, &api.limits_in(&request.namespace)?)?;
     if request.identity.is_empty() {
         TERMINATED_BY.clone_into(&mut request.identity);
     }
@@ -154,7 +154,7 @@ pub(crate) async fn reset_workflow_execution(
     let request = request.into_inner();
     api.namespace(&request.namespace, RequiredState::Open)
         .await?;
-    validate::reset(&request, &api.limits()?)?;
+    validate::reset(&request, &api.limits_in(&request.namespace)?)?;
     let mutation = Mutation::ResetWorkflowExecution(request.into());
     match api.propose(Class::Fills, mutation).await? {
         Reply::Reset { run_id } => Ok(wire::ResetWorkflowExecutionResponse { run_id }),

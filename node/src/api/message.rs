@@ -33,7 +33,7 @@ pub(crate) async fn query_workflow(
     let namespace = api
         .namespace(&request.namespace, RequiredState::Open)
         .await?;
-    let target = validate::query(&request, &api.limits()?)?;
+    let target = validate::query(&request, &api.limits_in(&request.namespace)?)?;
     let view = api.read().await?;
     let run = resolve(&view, namespace.number, &target.workflow_id, &target.run_id)
         .map_err(|fault| convert_fault(&fault))?
@@ -159,7 +159,10 @@ pub(crate) async fn respond_query_task_completed(
     fence.check(token.namespace)?;
     let answer = match QueryResultType::try_from(request.completed_type) {
         Ok(QueryResultType::Answered) => {
-            if validate::is_blob_over(request.query_result.as_ref(), &api.limits()?) {
+            if validate::is_blob_over(
+                request.query_result.as_ref(),
+                &api.limits_of(token.namespace)?,
+            ) {
                 let message = "Blob data size exceeds limit.".to_owned();
                 QueryAnswer::Failed {
                     message,
@@ -177,7 +180,7 @@ pub(crate) async fn respond_query_task_completed(
             return Err(invalid("Invalid query completed type."));
         }
     };
-    let respond = |office: &Office| office.queries.respond(&token.id, answer);
+    let respond = |office: &Office| office.queries.respond(token.namespace, &token.id, answer);
     match api.shard.as_leader(respond) {
         Some(true) => Ok(wire::RespondQueryTaskCompletedResponse {}),
         Some(false) | None => Err(expired()),

@@ -84,15 +84,15 @@ pub(crate) async fn describe_namespace(
     let found = found
         .map_err(|fault| convert_fault(&fault))?
         .ok_or_else(|| namespace_not_found(&asked))?;
-    description(&view, &found, &limits)
+    description(&view, &found)
 }
 
 pub(crate) async fn list_namespaces(
     api: &Api,
     request: Request<wire::ListNamespacesRequest>,
 ) -> Result<wire::ListNamespacesResponse, Status> {
+    let caller = super::stack::caller_of(&request);
     let request = request.into_inner();
-    let limits = api.limits()?;
     let size = usize::try_from(request.page_size)
         .ok()
         .filter(|size| *size > 0)
@@ -108,8 +108,11 @@ pub(crate) async fn list_namespaces(
             return Ok(true);
         };
         budget.spend(NAMESPACE_STEPS + found.data.len() as u64);
-        if include_deleted || found.state != i32::from(NamespaceState::Deleted) {
-            let entry = description(&view, &found, &limits);
+        let is_seen = caller
+            .as_ref()
+            .is_none_or(|caller| caller.sees(&found.name));
+        if is_seen && (include_deleted || found.state != i32::from(NamespaceState::Deleted)) {
+            let entry = description(&view, &found);
             let bytes = entry.as_ref().map_or(0, Message::encoded_len);
             if !entries.add(entry, bytes) {
                 return Ok(true);
@@ -143,7 +146,7 @@ pub(crate) async fn update_namespace(
         .await?;
     let view = api.shard.view();
     let found = by_number(&view, number)?;
-    let described = description(&view, &found, &limits)?;
+    let described = description(&view, &found)?;
     Ok(wire::UpdateNamespaceResponse {
         namespace_info: described.namespace_info,
         config: described.config,
@@ -209,8 +212,9 @@ fn check_name(name: &str, limits: &Limits) -> Result<(), Status> {
 fn description(
     tables: &dyn Tables,
     described: &Namespace,
-    limits: &Limits,
 ) -> Result<wire::DescribeNamespaceResponse, Status> {
+    let limits =
+        namespace::limits_in(tables, &described.name).map_err(|fault| convert_fault(&fault))?;
     let mut config = namespace_wire::NamespaceConfig::decode(&*described.config)
         .map_err(|error| convert_fault(&steadfast_engine::Fault::Decode(error.to_string())))?;
     config.workflow_execution_retention_ttl = Some(described.retention.to_proto());

@@ -1,12 +1,10 @@
 //! OperatorService: search attributes, clusters, and the deletion of namespaces.
 
-use super::activity_execution::require_rule;
 use super::status::{convert_fault, invalid, namespace_not_found, not_found};
 use super::visibility::system_search_attributes;
 use super::{Api, RequiredState};
 use crate::shard::Class;
 use steadfast_engine::read::namespace;
-use steadfast_engine::rules::Rule;
 use steadfast_engine::time::Span;
 use steadfast_engine::{Mutation, Reply};
 use steadfast_proto::temporal::operatorservice::v1 as wire;
@@ -102,7 +100,6 @@ pub(crate) async fn remove_search_attributes(
     if request.search_attributes.is_empty() {
         return Err(invalid("SearchAttributes are not set on request."));
     }
-    require_rule(api, Rule::NamespaceDeletion)?;
     let mutation = Mutation::RemoveSearchAttributes {
         namespace: request.namespace,
         names: request.search_attributes,
@@ -133,7 +130,6 @@ pub(crate) async fn delete_namespace(
     let found = found
         .map_err(|fault| convert_fault(&fault))?
         .ok_or_else(|| namespace_not_found(if id.is_empty() { name } else { id }))?;
-    require_rule(api, Rule::NamespaceDeletion)?;
     let mutation = Mutation::DeleteNamespace {
         number: found.number,
         delay: Span::from_proto(request.namespace_delete_delay.as_ref()).max(Span::ZERO),

@@ -1,22 +1,23 @@
 //! Lists and releases quarantined executions. Page tokens and handles are numbers of runs.
 
 use super::Api;
-use super::activity_execution::require_rule;
 use super::status::{convert_fault, invalid};
 use crate::shard::{Class, View};
 use bytes::Bytes;
 use steadfast_engine::id::{ExecutionKind, RunRef};
 use steadfast_engine::read::{self, activity, namespace};
-use steadfast_engine::rules::Rule;
 use steadfast_engine::{Fault, Mutation, quarantine};
 use steadfast_proto::internal::admin::v1 as wire;
-use tonic::Status;
+use tonic::{Request, Status};
 
 /// Limits the executions of a page. Each has less than 10 KiB.
 const PAGE_MAX: usize = 200;
 
-pub(super) fn list(api: &Api, page_token: &[u8]) -> Result<wire::ListQuarantinedResponse, Status> {
-    require_rule(api, Rule::QuarantineRelease)?;
+pub(super) async fn list_quarantined(
+    api: &Api,
+    request: Request<wire::ListQuarantinedRequest>,
+) -> Result<wire::ListQuarantinedResponse, Status> {
+    let page_token = &request.get_ref().page_token;
     let from = if page_token.is_empty() {
         0
     } else {
@@ -25,16 +26,20 @@ pub(super) fn list(api: &Api, page_token: &[u8]) -> Result<wire::ListQuarantined
     read_page(&api.shard.view(), from).map_err(|fault| convert_fault(&fault))
 }
 
-pub(super) async fn release(api: &Api, handle: &[u8]) -> Result<(), Status> {
-    require_rule(api, Rule::QuarantineRelease)?;
-    let number = decode(handle)?;
+pub(super) async fn release_quarantined(
+    api: &Api,
+    request: Request<wire::ReleaseQuarantinedRequest>,
+) -> Result<wire::ReleaseQuarantinedResponse, Status> {
+    let number = decode(&request.get_ref().handle)?;
     let found = quarantine::list(&api.read().await?, number, 1);
     let found = found.map_err(|fault| convert_fault(&fault))?.pop();
     let run = found
         .filter(|run| run.number == number)
         .ok_or_else(|| Status::not_found("the execution is not quarantined"))?;
+    super::stack::note(&request, &run.id);
     api.propose_without_reply(Class::Drains, Mutation::ReleaseRun(run))
-        .await
+        .await?;
+    Ok(wire::ReleaseQuarantinedResponse {})
 }
 
 fn read_page(view: &View, from: u64) -> Result<wire::ListQuarantinedResponse, Fault> {

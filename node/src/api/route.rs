@@ -6,9 +6,10 @@
 use super::token::{self, AnyTask};
 use prost::Message;
 use prost_types::{DescriptorProto, FileDescriptorSet};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::LazyLock;
 use steadfast_engine::fields::next_field;
+use steadfast_engine::id::NamespaceNumber;
 
 /// The fields that may hold the id. The first one that is set counts, because an activity of a
 /// workflow belongs to the workflow.
@@ -24,6 +25,29 @@ const IDS: [&[&str]; 9] = [
     &["job_id"],
 ];
 
+/// The fields that name a namespace in which a request causes a change, besides its own.
+const OTHER_NAMESPACES: [&[&str]; 5] = [
+    &[
+        "commands",
+        "start_child_workflow_execution_command_attributes",
+        "namespace",
+    ],
+    &[
+        "commands",
+        "signal_external_workflow_execution_command_attributes",
+        "namespace",
+    ],
+    &[
+        "commands",
+        "request_cancel_external_workflow_execution_command_attributes",
+        "namespace",
+    ],
+    &["operations", "start_workflow", "namespace"],
+    &["operations", "update_workflow", "namespace"],
+];
+/// Limits the other namespaces of a request that are checked one by one.
+const OTHER_NAMESPACES_MAX: usize = 100;
+
 /// The fields of each method's request.
 static FIELDS: LazyLock<BTreeMap<String, Fields>> = LazyLock::new(|| {
     let set = FileDescriptorSet::decode(steadfast_proto::TEMPORAL_DESCRIPTORS).unwrap_or_default();
@@ -32,7 +56,7 @@ static FIELDS: LazyLock<BTreeMap<String, Fields>> = LazyLock::new(|| {
     services
         .flat_map(|service| &service.method)
         .map(|method| {
-            let fields = Fields::of(&types, method.input_type());
+            let fields = Fields::of(&types, method.name(), method.input_type());
             (method.name().to_owned(), fields)
         })
         .collect()
@@ -50,16 +74,24 @@ struct Fields {
     ids: Vec<Path>,
     task_token: Path,
     worker: Path,
+    namespace_id: Path,
+    other_namespaces: Vec<Path>,
 }
 
 impl Fields {
-    fn of(types: &Types<'_>, request: &str) -> Self {
+    fn of(types: &Types<'_>, method: &str, request: &str) -> Self {
         let path = |names: &[&str]| path(types, request, names);
+        let namespace_id = match method {
+            "DescribeNamespace" => path(&["id"]),
+            _ => path(&["namespace_id"]),
+        };
         Self {
             namespace: path(&["namespace"]).unwrap_or_default(),
             ids: IDS.into_iter().filter_map(path).collect(),
             task_token: path(&["task_token"]).unwrap_or_default(),
             worker: path(&["worker_instance_key"]).unwrap_or_default(),
+            namespace_id: namespace_id.unwrap_or_default(),
+            other_namespaces: OTHER_NAMESPACES.into_iter().filter_map(path).collect(),
         }
     }
 }
@@ -76,11 +108,6 @@ pub(crate) struct Route {
 }
 
 impl Route {
-    /// Returns whether one of Temporal's services has this method.
-    pub(crate) fn knows(method: &str) -> bool {
-        FIELDS.contains_key(method)
-    }
-
     /// Reads the request of one of Temporal's methods.
     pub(crate) fn read(method: &str, request: &[u8]) -> Self {
         let Some(fields) = FIELDS.get(method) else {
@@ -99,6 +126,64 @@ impl Route {
             worker: text(&fields.worker),
         }
     }
+}
+
+/// The namespaces that a request touches without naming them in its own field.
+#[derive(Debug, PartialEq, Eq)]
+pub(crate) struct Reach {
+    pub(crate) hidden: Option<Hidden>,
+    /// `None` if they cannot be read, or are too many.
+    pub(crate) others: Option<BTreeSet<String>>,
+}
+
+/// The namespace of a task token, or the one that a request names by its id.
+#[derive(Debug, PartialEq, Eq)]
+pub(crate) enum Hidden {
+    Number(NamespaceNumber),
+    Id(String),
+}
+
+impl Reach {
+    pub(crate) fn read(method: &str, request: &[u8]) -> Self {
+        let mut others = BTreeSet::new();
+        let Some(fields) = FIELDS.get(method) else {
+            return Self {
+                hidden: None,
+                others: Some(others),
+            };
+        };
+        let token = find(request, &fields.task_token);
+        let token = token.and_then(|token| token::read_any_task(token).ok());
+        let number = token.map(|(task, _)| match task {
+            AnyTask::Task(task) => Hidden::Number(task.run.namespace),
+            AnyTask::Query(query) => Hidden::Number(query.namespace),
+        });
+        let id = find(request, &fields.namespace_id).and_then(|id| str::from_utf8(id).ok());
+        let mut paths = fields.other_namespaces.iter();
+        let is_read = paths.all(|path| find_all(request, path, &mut others).is_some());
+        Self {
+            hidden: number.or(id.map(|id| Hidden::Id(id.to_owned()))),
+            others: is_read.then_some(others),
+        }
+    }
+}
+
+/// Collects each text at a path that is not empty. Returns `None` at malformed bytes.
+fn find_all(mut message: &[u8], path: &[u32], found: &mut BTreeSet<String>) -> Option<()> {
+    let Some((wanted, inner)) = path.split_first() else {
+        let text = str::from_utf8(message).ok()?;
+        if !text.is_empty() && !found.contains(text) {
+            found.insert(text.to_owned());
+        }
+        return (found.len() <= OTHER_NAMESPACES_MAX).then_some(());
+    };
+    while !message.is_empty() {
+        let field = next_field(&mut message)?;
+        if field.tag == *wanted {
+            find_all(field.content?, inner, found)?;
+        }
+    }
+    Some(())
 }
 
 fn id_of_task(token: &[u8]) -> Option<String> {
@@ -156,7 +241,7 @@ fn path(types: &Types<'_>, request: &str, names: &[&str]) -> Option<Path> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use steadfast_engine::id::{ExecutionKind, NamespaceNumber, RunRef, TaskKind};
+    use steadfast_engine::id::{ExecutionKind, RunRef, TaskKind};
     use steadfast_engine::mutation::TaskToken;
     use steadfast_proto::temporal::common::v1::WorkflowExecution;
     use steadfast_proto::temporal::update::v1::UpdateRef;
@@ -320,6 +405,41 @@ mod tests {
             let route = Route::read(method, &request);
             assert_eq!(route.worker, worker_instance_key, "{method}");
         }
+    }
+
+    #[test]
+    #[expect(deprecated, reason = "SDKs still send the field")]
+    fn the_namespaces_of_commands_are_found_up_to_a_limit() {
+        use steadfast_proto::temporal::command::v1 as command;
+        let others = |count: usize| {
+            let child = |number: usize| command::StartChildWorkflowExecutionCommandAttributes {
+                namespace: number.to_string(),
+                ..Default::default()
+            };
+            let attributes =
+                command::command::Attributes::StartChildWorkflowExecutionCommandAttributes;
+            let commands = (0..count).map(|number| command::Command {
+                attributes: Some(attributes(child(number))),
+                ..Default::default()
+            });
+            let request = wire::RespondWorkflowTaskCompletedRequest {
+                commands: commands.collect(),
+                ..Default::default()
+            };
+            Reach::read("RespondWorkflowTaskCompleted", &request.encode_to_vec()).others
+        };
+        assert_eq!(
+            others(OTHER_NAMESPACES_MAX).unwrap().len(),
+            OTHER_NAMESPACES_MAX
+        );
+        assert_eq!(others(OTHER_NAMESPACES_MAX + 1), None);
+        assert_eq!(
+            FIELDS["RespondWorkflowTaskCompleted"]
+                .other_namespaces
+                .len(),
+            3
+        );
+        assert_eq!(FIELDS["ExecuteMultiOperation"].other_namespaces.len(), 2);
     }
 
     #[test]

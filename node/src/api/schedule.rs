@@ -1,6 +1,5 @@
 //! Schedules: create, describe, update, patch, delete.
 
-use super::activity_execution::require_rule;
 use super::status::{convert_fault, convert_refusal, invalid};
 use super::{Api, RequiredState, validate};
 use crate::readers::Lane;
@@ -27,8 +26,7 @@ pub(crate) async fn create_schedule(
     let request = request.into_inner();
     api.namespace(&request.namespace, RequiredState::Open)
         .await?;
-    validate::create_schedule(&request, &api.limits()?)?;
-    require_rule(api, Rule::Schedules)?;
+    validate::create_schedule(&request, &api.limits_in(&request.namespace)?)?;
     if let Some(patch) = needs_trial(api, request.initial_patch.as_ref()) {
         let spec = request
             .schedule
@@ -50,7 +48,7 @@ pub(crate) async fn create_schedule(
 /// Returns a patch if it has backfills, and the rules in force have no budget for them.
 fn needs_trial(api: &Api, patch: Option<&SchedulePatch>) -> Option<SchedulePatch> {
     let patch = patch.filter(|patch| !patch.backfill_request.is_empty())?;
-    require_rule(api, Rule::ScheduleBudget)
+    api.require_rule(Rule::ScheduleBudget)
         .is_err()
         .then(|| patch.clone())
 }
@@ -108,8 +106,7 @@ pub(crate) async fn update_schedule(
     let request = request.into_inner();
     api.namespace(&request.namespace, RequiredState::Open)
         .await?;
-    validate::update_schedule(&request, &api.limits()?)?;
-    require_rule(api, Rule::Schedules)?;
+    validate::update_schedule(&request, &api.limits_in(&request.namespace)?)?;
     let mutation = Mutation::UpdateSchedule(request.into());
     api.propose_without_reply(Class::Fills, mutation).await?;
     Ok(wire::UpdateScheduleResponse {})
@@ -122,8 +119,7 @@ pub(crate) async fn patch_schedule(
     let request = request.into_inner();
     api.namespace(&request.namespace, RequiredState::Open)
         .await?;
-    validate::patch_schedule(&request, &api.limits()?)?;
-    require_rule(api, Rule::Schedules)?;
+    validate::patch_schedule(&request, &api.limits_in(&request.namespace)?)?;
     if let Some(patch) = needs_trial(api, request.patch.as_ref()) {
         let (namespace, schedule_id) = (&request.namespace, &request.schedule_id);
         let (_, stored) = find(api, namespace, schedule_id, ALREADY_COMPLETED).await?;
@@ -142,7 +138,6 @@ pub(crate) async fn delete_schedule(
     api.namespace(&request.namespace, RequiredState::Open)
         .await?;
     validate::schedule_id(&request.schedule_id)?;
-    require_rule(api, Rule::Schedules)?;
     let mutation = Mutation::DeleteSchedule(request.into());
     api.propose_without_reply(Class::Drains, mutation).await?;
     Ok(wire::DeleteScheduleResponse {})

@@ -2,6 +2,7 @@
 
 mod fit;
 
+use crate::access::Denied;
 use crate::readers::ReadError;
 use crate::shard::Unavailable;
 use bytes::Bytes;
@@ -114,6 +115,24 @@ pub(crate) fn convert_unavailable(unavailable: Unavailable) -> Status {
 pub(crate) fn convert_fault(fault: &Fault) -> Status {
     tracing::error!(%fault, "a read failed");
     Status::unavailable("the node's storage failed")
+}
+
+impl From<Denied> for Status {
+    fn from(denied: Denied) -> Self {
+        match denied {
+            Denied::CannotTell(_) => Status::unavailable(denied.to_string()),
+            Denied::Missing
+            | Denied::Malformed
+            | Denied::Unknown
+            | Denied::Revoked
+            | Denied::Expired
+            | Denied::Token(_)
+            | Denied::NoRole
+            | Denied::Role(_)
+            | Denied::SystemRole(_)
+            | Denied::NoPeer => permission_denied(format!("Request unauthorized. {denied}")),
+        }
+    }
 }
 
 impl From<ReadError> for Status {
@@ -273,7 +292,15 @@ pub(crate) fn namespace_invalid_state(
 
 /// RESOURCE_EXHAUSTED for the whole system.
 fn exhausted(cause: ResourceExhaustedCause, message: String) -> Status {
-    let scope = ResourceExhaustedScope::System.into();
+    exhausted_in(ResourceExhaustedScope::System, cause, message)
+}
+
+pub(crate) fn exhausted_in(
+    scope: ResourceExhaustedScope,
+    cause: ResourceExhaustedCause,
+    message: String,
+) -> Status {
+    let scope = scope.into();
     with_detail(
         Code::ResourceExhausted,
         message,

@@ -1,6 +1,5 @@
 //! Describes and configures task queues.
 
-use super::activity_execution::require_rule;
 use super::status::{convert_fault, convert_refusal, invalid};
 use super::{Api, RequiredState, validate};
 use crate::matching::QueueRates;
@@ -10,7 +9,6 @@ use steadfast_engine::id::{QueueKey, TaskKind};
 use steadfast_engine::priority::KEY_DEFAULT;
 use steadfast_engine::read::describe::YEAR_ONE;
 use steadfast_engine::read::queue;
-use steadfast_engine::rules::Rule;
 use steadfast_engine::tables::Limits;
 use steadfast_engine::{Mutation, Reply, queue_config};
 use steadfast_proto::temporal::enums::v1::{
@@ -298,7 +296,6 @@ pub(crate) async fn update_task_queue_config(
             config: Some(config),
         });
     }
-    require_rule(api, Rule::TaskQueueConfig)?;
     let mutation = Mutation::UpdateTaskQueueConfig(request.into());
     match api.propose(Class::Drains, mutation).await? {
         Reply::QueueConfig(config) => Ok(wire::UpdateTaskQueueConfigResponse {

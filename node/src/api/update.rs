@@ -37,7 +37,8 @@ pub(crate) async fn update_workflow_execution(
         .namespace(&request.namespace, RequiredState::Open)
         .await?
         .number;
-    let target = validate::update(&mut request, &api.limits()?, || api.uuid())?;
+    let limits = api.limits_in(&request.namespace)?;
+    let target = validate::update(&mut request, &limits, || api.uuid())?;
     let asked = UpdateRequest::of(&request);
     let waiter = api
         .shard

@@ -100,7 +100,7 @@ fn check_start(
         return Err(namespace_not_found(""));
     }
     same_namespace(namespace, &start.namespace)?;
-    validate::start(start, &api.limits()?)?;
+    validate::start(start, &api.limits_in(namespace)?)?;
     if !start.cron_schedule.is_empty() {
         return Err(invalid("CronSchedule is not allowed."));
     }
@@ -122,7 +122,7 @@ fn check_update(
         same_namespace(namespace, &update.namespace)?;
     }
     namespace.clone_into(&mut update.namespace);
-    validate::update(update, &api.limits()?, || api.uuid())?;
+    validate::update(update, &api.limits_in(namespace)?, || api.uuid())?;
     if !update.first_execution_run_id.is_empty() {
         return Err(invalid("FirstExecutionRunId is not allowed."));
     }

@@ -1,12 +1,10 @@
 //! UpdateWorkflowExecutionOptions.
 
-use super::activity_execution::require_rule;
 use super::status::{convert_fault, convert_refusal, invalid};
 use super::{Api, RequiredState, validate};
 use crate::shard::Class;
 use steadfast_engine::id::uuid_bytes;
 use steadfast_engine::read::resolve;
-use steadfast_engine::rules::Rule;
 use steadfast_engine::{Mutation, Reply};
 use steadfast_proto::temporal::taskqueue::v1::TaskQueue;
 use steadfast_proto::temporal::workflowservice::v1 as wire;
@@ -46,7 +44,6 @@ pub(crate) async fn update_workflow_execution_options(
         ..TaskQueue::default()
     };
     validate::versioning_override(options.versioning_override.as_ref(), Some(&queue))?;
-    require_rule(api, Rule::WorkflowOptions)?;
     let mutation = Mutation::UpdateWorkflowExecutionOptions(request.into());
     match api.propose(Class::Fills, mutation).await? {
         Reply::WorkflowOptions(options) => Ok(wire::UpdateWorkflowExecutionOptionsResponse {

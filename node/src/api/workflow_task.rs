@@ -99,7 +99,7 @@ pub(crate) async fn respond_workflow_task_completed(
 ) -> Result<wire::RespondWorkflowTaskCompletedResponse, Status> {
     let mut request = request.into_inner();
     let token = workflow_token(api, &mut request.task_token, &request.namespace).await?;
-    let limits = api.limits()?;
+    let limits = api.limits_of(token.run.namespace)?;
     validate::id_length(&request.identity, "Identity", &limits)?;
     let sticky = request.sticky_attributes.as_ref();
     if let Some(queue) = sticky.and_then(|sticky| sticky.worker_task_queue.as_ref()) {
@@ -158,7 +158,7 @@ pub(crate) async fn respond_workflow_task_failed(
 ) -> Result<wire::RespondWorkflowTaskFailedResponse, Status> {
     let mut request = request.into_inner();
     let token = workflow_token(api, &mut request.task_token, &request.namespace).await?;
-    let limits = api.limits()?;
+    let limits = api.limits_of(token.run.namespace)?;
     validate::id_length(&request.identity, "Identity", &limits)?;
     if validate::is_blob_over(request.failure.as_ref(), &limits) {
         return Err(super::status::invalid("Blob data size exceeds limit."));

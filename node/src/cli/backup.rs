@@ -1,8 +1,12 @@
 //! `steadfast backup`: copies the state files of a running cluster into a folder.
 
 mod origin;
+mod series;
+
+pub use series::Keep;
 
 use crate::cli::cluster::{Admin, ask_any, leader_of};
+use crate::cli::remote::RemoteArgs;
 use crate::cli::{Failure, Output, one_thread_runtime, say};
 use crate::config;
 use crate::restore::Progress;
@@ -13,8 +17,9 @@ use std::sync::Arc;
 use std::time::Duration;
 use steadfast_proto::internal::admin::v1 as admin;
 use steadfast_proto::internal::admin::v1::backup_part::Part;
+use steadfast_sdk::client::ClientProfile;
 use steadfast_storage::disk::RealDisk;
-use steadfast_storage::state::{BackupWriter, Manifest, StateError};
+use steadfast_storage::state::{Backup, BackupWriter, Manifest, StateError};
 use tokio::time::timeout;
 use tonic::Streaming;
 
@@ -29,14 +34,20 @@ const MESSAGE_BYTES: usize = 8 << 20;
 /// Options of `steadfast backup`.
 #[derive(Debug, Clone, clap::Args)]
 pub struct BackupArgs {
-    /// Copy from the first of these nodes that answers; gRPC addresses, separated by commas
+    /// Copy from the first of these nodes that answers; gRPC addresses, separated by commas. Without
+    /// this option: TEMPORAL_ADDRESS, or 127.0.0.1:7233
     #[arg(long, env = "STEADFAST_ADDRESS", value_delimiter = ',',
-          default_value = "127.0.0.1:7233", value_name = "HOST:PORT",
+          value_name = "HOST:PORT",
           value_parser = config::peer_address)]
     pub address: Vec<String>,
     /// Write the backup into this new or empty folder
     #[arg(long, env = "STEADFAST_OUT", value_name = "DIR")]
-    pub out: PathBuf,
+    pub out: Option<PathBuf>,
+    /// Add a backup to the series in this folder instead, verify it, and then delete old ones
+    #[arg(long, env = "STEADFAST_INTO", value_name = "DIR")]
+    pub into: Option<PathBuf>,
+    #[command(flatten)]
+    pub keep: Keep,
     /// Update the backup of this cluster that the folder may hold; copy only the missing files
     #[arg(long, env = "STEADFAST_UPDATE")]
     pub update: bool,
@@ -47,6 +58,23 @@ pub struct BackupArgs {
     /// Print the result as text or json
     #[arg(long, env = "STEADFAST_OUTPUT", default_value = "text")]
     pub output: Output,
+    #[command(flatten)]
+    pub remote: RemoteArgs,
+}
+
+/// Options of `steadfast verify-backup`.
+#[derive(Debug, Clone, clap::Args)]
+pub struct VerifyArgs {
+    /// The folder of one backup
+    dir: PathBuf,
+}
+
+/// One copy into one folder.
+struct Job<'a> {
+    profile: &'a ClientProfile,
+    out: &'a Path,
+    update: bool,
+    mib_per_second: u64,
 }
 
 /// The content of [`SUMMARY`], also printed with `--output json`.
@@ -69,11 +97,65 @@ struct Summary {
 
 /// Makes a backup.
 pub fn run(args: BackupArgs) -> Result<(), Failure> {
-    one_thread_runtime()?.block_on(make(&args))
+    let (runtime, profile) = (one_thread_runtime()?, args.remote.resolve(&args.address)?);
+    let make = |out: &Path, update| {
+        runtime.block_on(make(&Job {
+            profile: &profile,
+            out,
+            update,
+            mib_per_second: args.mib_per_second,
+        }))
+    };
+    match (&args.out, &args.into) {
+        (Some(out), None) => report(&make(out, args.update)?, out, args.output),
+        (None, Some(into)) => {
+            let series = series::Series::lock(into)?;
+            let (_, status) = runtime.block_on(ask_any(&profile.connection, &profile.addresses))?;
+            let new = series.begin(&status.cluster_id)?;
+            let summary = make(&new, true)?;
+            check(&new)?;
+            report(
+                &summary,
+                &series.finish(&summary.cluster_id, args.keep)?,
+                args.output,
+            )
+        }
+        (None, None) | (Some(_), Some(_)) => Err(Failure::Usage(
+            "give either --out for one backup, or --into for a series; see --help".to_owned(),
+        )),
+    }
 }
 
-async fn make(args: &BackupArgs) -> Result<(), Failure> {
-    if !args.update && std::fs::read_dir(&args.out).is_ok_and(|mut files| files.next().is_some()) {
+/// Reads a whole backup, and compares it with its checksums.
+pub fn verify(args: &VerifyArgs) -> Result<(), Failure> {
+    let (files, bytes) = check(&args.dir)?;
+    say(&format!(
+        "{} is whole: {files} files, {bytes} bytes",
+        args.dir.display()
+    ));
+    Ok(())
+}
+
+/// Returns the files and the bytes of a backup that is whole.
+fn check(dir: &Path) -> Result<(usize, u64), Failure> {
+    let backup = Backup::open(Arc::new(RealDisk), dir).map_err(Failure::failed)?;
+    let bytes = backup.manifest().files().map(|file| file.len).sum();
+    let mut progress = Progress::new("verifying the backup", bytes);
+    backup
+        .verify(|bytes| progress.add(bytes))
+        .map_err(|error| {
+            let why = if let StateError::Damaged { file, what } = &error {
+                format!("{} is damaged: {what}; use another backup", file.display())
+            } else {
+                error.to_string()
+            };
+            Failure::failed(format!("the backup cannot be restored: {why}"))
+        })?;
+    Ok((backup.manifest().files().count(), bytes))
+}
+
+async fn make(args: &Job<'_>) -> Result<Summary, Failure> {
+    if !args.update && std::fs::read_dir(args.out).is_ok_and(|mut files| files.next().is_some()) {
         return Err(Failure::failed(format!(
             "{} is not empty, and nothing in it was changed; choose an empty folder, or add \
              --update to update the backup in it",
@@ -93,14 +175,18 @@ async fn make(args: &BackupArgs) -> Result<(), Failure> {
         finished => finished,
     }
     .map_err(Failure::failed)?;
-    write_summary(&summary, &args.out, args.output)
+    let json = serde_json::to_string(&summary).map_err(Failure::failed)?;
+    replace_file(args.out, SUMMARY, &json)?;
+    Ok(summary)
 }
 
 /// Copies the files of a new mark that the folder lacks.
-async fn copy(args: &BackupArgs) -> Result<(BackupWriter, Summary), Failure> {
-    let (disk, out) = (Arc::new(RealDisk), &args.out);
-    let (mut near, status) = choose_node(&args.address, Origin::read(out)).await?;
+async fn copy(args: &Job<'_>) -> Result<(BackupWriter, Summary), Failure> {
+    let (disk, out) = (Arc::new(RealDisk), args.out);
+    let (mut near, status) = choose_node(args.profile, Origin::read(out)).await?;
     let mut leader = leader_of(&mut near, &status).await?;
+    // The writer reports why a folder cannot be made.
+    series::create_private(out).ok();
     let (folder, held) = if args.update {
         let mut folder = BackupWriter::update(disk.clone(), out).map_err(Failure::failed)?;
         check_cluster(out, folder.earlier().is_some(), &status.cluster_id)?;
@@ -165,12 +251,12 @@ async fn copy(args: &BackupArgs) -> Result<(BackupWriter, Summary), Failure> {
 /// Returns the node that sent the earlier backup, or else the first that answers. Nodes merge at
 /// their own pace, so another node may have other files.
 async fn choose_node(
-    addresses: &[String],
+    profile: &ClientProfile,
     origin: Option<Origin>,
 ) -> Result<(Admin, admin::StatusResponse), Failure> {
     if let Some(origin) = origin {
-        for address in addresses.chunks(1) {
-            match ask_any(address).await {
+        for address in profile.addresses.chunks(1) {
+            match ask_any(&profile.connection, address).await {
                 Ok((node, status)) if status.node_id == origin.node_id => {
                     return Ok((node, status));
                 }
@@ -178,7 +264,7 @@ async fn choose_node(
             }
         }
     }
-    ask_any(addresses).await
+    ask_any(&profile.connection, &profile.addresses).await
 }
 
 /// Writes the rest of the stream into the backup. Returns the number of bytes.
@@ -217,7 +303,7 @@ async fn begin(
     near: Admin,
     request: admin::BackupRequest,
 ) -> Result<Streaming<admin::BackupPart>, Failure> {
-    let mut near = near.max_decoding_message_size(MESSAGE_BYTES);
+    let mut near = near.client.max_decoding_message_size(MESSAGE_BYTES);
     match timeout(BEGIN_LIMIT, near.backup(request)).await {
         Ok(Ok(answer)) => Ok(answer.into_inner()),
         Ok(Err(status)) => Err(Failure::failed(status.message())),
@@ -243,9 +329,8 @@ async fn next(parts: &mut Streaming<admin::BackupPart>) -> Result<Option<Part>, 
     }
 }
 
-fn write_summary(summary: &Summary, out: &Path, output: Output) -> Result<(), Failure> {
+fn report(summary: &Summary, out: &Path, output: Output) -> Result<(), Failure> {
     let json = serde_json::to_string(summary).map_err(Failure::failed)?;
-    replace_file(out, SUMMARY, &json)?;
     match output {
         Output::Json => say(&json),
         Output::Text => say(&format!(

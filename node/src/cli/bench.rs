@@ -21,22 +21,27 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 use steadfast_sdk::RawClient;
+use steadfast_sdk::client::ConnectOptions;
 use usage::{Counters, Usage};
 
 /// Options of `steadfast bench`.
 #[derive(Debug, Clone, clap::Args)]
 pub struct BenchArgs {
-    /// Spread the connections over these gRPC addresses
+    /// Spread the connections over these gRPC addresses, instead of TEMPORAL_ADDRESS or 127.0.0.1:7233
     #[arg(
         long,
         env = "STEADFAST_ADDRESS",
         value_delimiter = ',',
-        default_value = "127.0.0.1:7233",
         value_name = "HOST:PORT"
     )]
     pub address: Vec<String>,
-    /// Use this namespace
-    #[arg(long, env = "STEADFAST_NAMESPACE", default_value = "default")]
+    /// Use this namespace, instead of TEMPORAL_NAMESPACE or `default`
+    #[arg(
+        long,
+        env = "STEADFAST_NAMESPACE",
+        default_value = "",
+        hide_default_value = true
+    )]
     pub namespace: String,
     /// Measure this many workflows
     #[arg(long, env = "STEADFAST_WORKFLOWS", default_value_t = 1_000,
@@ -100,6 +105,8 @@ pub struct BenchArgs {
     /// Print the result as text or json
     #[arg(long, env = "STEADFAST_OUTPUT", default_value = "text")]
     pub output: super::Output,
+    #[command(flatten)]
+    pub remote: super::remote::RemoteArgs,
 }
 
 /// The results of one run. Times are in milliseconds. CPU time and counters are per workflow (or per signal).
@@ -162,24 +169,33 @@ pub fn run(args: BenchArgs) -> Result<(), Failure> {
     result
 }
 
-async fn bench(args: BenchArgs) -> Result<(), Failure> {
+async fn bench(mut args: BenchArgs) -> Result<(), Failure> {
+    let profile = args.remote.resolve(&args.address)?;
+    let (addresses, options) = (&profile.addresses, &profile.connection);
+    if args.namespace.is_empty() {
+        args.namespace.clone_from(&profile.namespace);
+    }
     if let (1.., Some(dev_json)) = (args.leader_kills, &args.dev_json) {
         let report = kills::run(args.leader_kills, dev_json, &args.namespace).await?;
         return say_kills(&report, args.output);
     }
+    let client = RawClient::new_with(
+        addresses,
+        &args.namespace,
+        args.connections as usize,
+        options,
+    );
+    let client = client.map_err(Failure::failed)?;
     if args.terminated > 0 {
-        return terminated::run(&args).await;
+        return terminated::run(client, &args).await;
     }
     let dev = match &args.dev_json {
         Some(path) => Some(DevFile::read(path)?),
         None => None,
     };
-    RawClient::connect(&args.address, &args.namespace, Duration::from_secs(10))
+    RawClient::connect_with(addresses, &args.namespace, Duration::from_secs(10), options)
         .await
         .map_err(Failure::failed)?;
-    let connections = args.connections as usize;
-    let client =
-        RawClient::new(&args.address, &args.namespace, connections).map_err(Failure::failed)?;
     if args.schedules > 0 {
         let report = schedules::run(&client, args.schedules, dev.as_ref()).await?;
         return say_schedules(&report, args.output);
@@ -196,13 +212,13 @@ async fn bench(args: BenchArgs) -> Result<(), Failure> {
         driver.open_signalled().await.map_err(Failure::failed)?;
     }
     driver.forget();
-    let before = Snapshot::take(dev.as_ref()).await;
+    let before = Snapshot::take(dev.as_ref(), options).await;
     let measured = if args.signals == 0 {
         driver.run(args.workflows, args.warmup).await
     } else {
         driver.signal(args.signals).await
     };
-    let after = Snapshot::take(dev.as_ref()).await;
+    let after = Snapshot::take(dev.as_ref(), options).await;
     driver.stop();
     let report = report(&args, &measured, &before, &after);
     if report.completed == 0 {
@@ -293,7 +309,7 @@ struct Snapshot {
 }
 
 impl Snapshot {
-    async fn take(dev: Option<&DevFile>) -> Snapshot {
+    async fn take(dev: Option<&DevFile>, options: &ConnectOptions) -> Snapshot {
         let mut snapshot = Snapshot {
             driver: Usage::of(std::process::id()),
             front_door: Usage::default(),
@@ -304,7 +320,9 @@ impl Snapshot {
             snapshot.front_door = Usage::of(dev.pid);
             for node in &dev.nodes {
                 snapshot.nodes.push(Usage::of(node.pid));
-                snapshot.counters.push(Counters::of(&node.http).await);
+                snapshot
+                    .counters
+                    .push(Counters::of(options, &node.http).await);
             }
         }
         snapshot

@@ -1,5 +1,6 @@
 //! `steadfast cluster`: shows a running cluster, and changes its members.
 
+mod digest;
 mod dynamic_config;
 mod quarantine;
 mod status;
@@ -8,15 +9,14 @@ mod survey;
 pub use dynamic_config::ConfigAction;
 pub use quarantine::QuarantineAction;
 
+use crate::cli::remote::{self, RemoteArgs};
 use crate::cli::{Failure, Output, complain, one_thread_runtime, say};
 use crate::config;
-use std::collections::BTreeMap;
 use std::time::Duration;
 use steadfast_proto::internal::admin::v1 as admin;
-use steadfast_proto::internal::admin::v1::admin_service_client::AdminServiceClient;
+use steadfast_sdk::client::ConnectOptions;
 use survey::Survey;
 use tokio::time::{Instant, sleep, timeout};
-use tonic::transport::{Channel, Endpoint};
 
 /// A node that does not answer within this time is shown as unreachable.
 const ASK_LIMIT: Duration = Duration::from_secs(3);
@@ -30,9 +30,10 @@ const SHARED_OPTIONS: &str = "Options of all cluster commands";
 /// Options of `steadfast cluster`.
 #[derive(Debug, Clone, clap::Args)]
 pub struct ClusterArgs {
-    /// Ask the first of these nodes that answers; gRPC addresses, separated by commas
+    /// Ask the first of these nodes that answers; gRPC addresses, separated by commas. Without this
+    /// option: TEMPORAL_ADDRESS, or 127.0.0.1:7233
     #[arg(long, global = true, env = "STEADFAST_ADDRESS", value_delimiter = ',',
-          default_value = "127.0.0.1:7233", value_name = "HOST:PORT",
+          value_name = "HOST:PORT",
           value_parser = config::peer_address, help_heading = SHARED_OPTIONS)]
     pub address: Vec<String>,
     /// Print the result as text or json
@@ -42,6 +43,8 @@ pub struct ClusterArgs {
     /// What to do
     #[command(subcommand)]
     pub action: Action,
+    #[command(flatten)]
+    pub remote: RemoteArgs,
 }
 
 /// What to do with a cluster.
@@ -61,6 +64,8 @@ pub enum Action {
     Add(AddArgs),
     /// Make a learner that has caught up a voter
     Promote(MemberArgs),
+    /// Tell the cluster the new addresses of a member, after the node has started there
+    UpdateMember(UpdateArgs),
     /// Remove a node for good; no node can use its id again
     Remove(MemberArgs),
     /// Transfer the leadership to a voter
@@ -88,6 +93,17 @@ pub struct AddArgs {
     #[arg(long, env = "STEADFAST_MEMBER_RAFT_ADDRESS", value_name = "HOST:PORT",
           value_parser = config::peer_address)]
     pub member_raft_address: String,
+}
+
+/// A member that has moved.
+#[derive(Debug, Clone, clap::Args)]
+pub struct UpdateArgs {
+    #[command(flatten)]
+    member: MemberArgs,
+    /// Ask the node at this new Raft address for all its addresses
+    #[arg(long, env = "STEADFAST_MEMBER_RAFT_ADDRESS", value_name = "HOST:PORT",
+          value_parser = config::peer_address)]
+    member_raft_address: String,
 }
 
 /// A member.
@@ -151,7 +167,7 @@ pub struct NodeAnswer {
     pub snapshot_needed_bytes: u64,
 }
 
-pub(crate) type Admin = AdminServiceClient<Channel>;
+pub(crate) use crate::cli::remote::Admin;
 
 /// Runs one action.
 pub fn run(args: ClusterArgs) -> Result<(), Failure> {
@@ -159,14 +175,15 @@ pub fn run(args: ClusterArgs) -> Result<(), Failure> {
 }
 
 async fn act(args: ClusterArgs) -> Result<(), Failure> {
-    let (mut near, status) = ask_any(&args.address).await?;
+    let profile = args.remote.resolve(&args.address)?;
+    let (mut near, status) = ask_any(&profile.connection, &profile.addresses).await?;
     match args.action {
         Action::Status => status::show(&Survey::take(near, status).await, args.output),
         Action::Health { strict } => {
             status::check(&Survey::take(near, status).await, strict, args.output)
         }
         Action::Members => show_members(&status, args.output),
-        Action::Digest => digest(&status, args.output).await,
+        Action::Digest => digest::compare_all(&near.options, &status, args.output).await,
         Action::Config(action) => {
             dynamic_config::act(action, &mut near, &status, args.output).await
         }
@@ -194,21 +211,12 @@ async fn act(args: ClusterArgs) -> Result<(), Failure> {
                 &serde_json::json!({"id": member, "removed": true}),
             )
         }
+        Action::UpdateMember(update) => {
+            update_member(leader_of(&mut near, &status).await?, update, args.output).await
+        }
         Action::RaiseEngineVersion(RaiseArgs { to }) => {
-            let to = to.unwrap_or(0);
-            let mut leader = leader_of(&mut near, &status).await?;
-            let request = admin::RaiseEngineVersionRequest { to };
-            let version = change(leader.raise_engine_version(request))
-                .await?
-                .engine_version;
-            if to == 0 {
-                warn_of_older_nodes(&status, version);
-            }
-            done(
-                args.output,
-                &format!("the engine version is {version}"),
-                &serde_json::json!({"engine_version": version}),
-            )
+            let leader = leader_of(&mut near, &status).await?;
+            raise_engine_version(leader, to.unwrap_or(0), &status, args.output).await
         }
         Action::TransferLeader(TransferArgs { to }) => {
             let to = to.unwrap_or(0);
@@ -216,6 +224,34 @@ async fn act(args: ClusterArgs) -> Result<(), Failure> {
             transfer_leader(&mut leader, to, to == status.leader, args.output).await
         }
     }
+}
+
+async fn raise_engine_version(
+    mut leader: Admin,
+    to: u32,
+    status: &admin::StatusResponse,
+    output: Output,
+) -> Result<(), Failure> {
+    let request = admin::RaiseEngineVersionRequest { to };
+    let version = change(leader.raise_engine_version(request))
+        .await?
+        .engine_version;
+    if to == 0 {
+        warn_of_older_nodes(status, version);
+    }
+    done(
+        output,
+        &format!("the engine version is {version}"),
+        &serde_json::json!({"engine_version": version}),
+    )
+}
+
+async fn update_member(mut leader: Admin, args: UpdateArgs, output: Output) -> Result<(), Failure> {
+    let (id, raft_address) = (args.member.member, args.member_raft_address);
+    let text = format!("node {id} has the Raft address {raft_address}");
+    let json = serde_json::json!({"id": id, "raft": raft_address});
+    change(leader.update_member(admin::UpdateMemberRequest { id, raft_address })).await?;
+    done(output, &text, &json)
 }
 
 /// Says which nodes keep the cluster at an engine version although others know a newer one.
@@ -276,37 +312,27 @@ fn done(output: Output, text: &str, json: &serde_json::Value) -> Result<(), Fail
     Ok(())
 }
 
-async fn connect(address: &str) -> Result<Admin, Failure> {
-    let endpoint = Endpoint::from_shared(format!("http://{address}"))
-        .map_err(|error| Failure::Usage(format!("{address}: {error}")))?
-        .connect_timeout(ASK_LIMIT);
-    let channel = endpoint.connect().await.map_err(|error| {
-        let why = std::error::Error::source(&error).map_or(error.to_string(), ToString::to_string);
-        Failure::failed(format!("cannot connect to {address}: {why}"))
-    })?;
-    Ok(AdminServiceClient::new(channel))
-}
-
-async fn ask(address: &str) -> Result<(Admin, admin::StatusResponse), Failure> {
-    let mut client = connect(address).await?;
+async fn ask(
+    options: &ConnectOptions,
+    address: &str,
+) -> Result<(Admin, admin::StatusResponse), Failure> {
+    let mut client = Admin::new(options, address)?;
     let asked = timeout(ASK_LIMIT, client.status(admin::StatusRequest {})).await;
     match asked {
         Ok(Ok(answer)) => Ok((client, answer.into_inner())),
-        Ok(Err(status)) if status.message().is_empty() => Err(Failure::failed(format!(
-            "{address} is not the gRPC port of a node (7233 by default)"
-        ))),
-        Ok(Err(status)) => Err(Failure::failed(format!("{address}: {}", status.message()))),
+        Ok(Err(status)) => Err(remote::failure(address, &status)),
         Err(_) => Err(Failure::failed(format!("{address} does not answer"))),
     }
 }
 
 /// Asks the nodes in order. Returns a client for the first node that answers, and its status.
 pub(crate) async fn ask_any(
+    options: &ConnectOptions,
     addresses: &[String],
 ) -> Result<(Admin, admin::StatusResponse), Failure> {
     let mut last = Failure::Usage("--address names no node".into());
     for address in addresses {
-        match ask(address).await {
+        match ask(options, address).await {
             Ok(answer) => return Ok(answer),
             Err(failure) => last = failure,
         }
@@ -328,7 +354,7 @@ pub(crate) async fn leader_of(
         }
         let mut members = status.nodes.iter().filter_map(|node| node.member.as_ref());
         let why = match members.find(|member| member.id == status.leader) {
-            Some(leader) => match ask(&leader.grpc_address).await {
+            Some(leader) => match ask(&near.options, &leader.grpc_address).await {
                 Ok((client, _)) => return Ok(client),
                 Err(why) => format!("the last leader, node {}, is unreachable: {why}", leader.id),
             },
@@ -346,7 +372,7 @@ pub(crate) async fn leader_of(
     }
 }
 
-async fn change<T>(
+pub(crate) async fn change<T>(
     call: impl Future<Output = Result<tonic::Response<T>, tonic::Status>>,
 ) -> Result<T, Failure> {
     match timeout(CHANGE_LIMIT, call).await {
@@ -391,111 +417,9 @@ fn show_members(status: &admin::StatusResponse, output: Output) -> Result<(), Fa
     Ok(())
 }
 
-/// Digests by the log index of their mark, then by node id.
-type Marks = BTreeMap<u64, BTreeMap<u64, String>>;
-
-/// Compares the digests of all nodes: nodes with the same mark must have the same digest. Nodes
-/// that do not answer are left out.
-async fn digest(status: &admin::StatusResponse, output: Output) -> Result<(), Failure> {
-    let mut marks = Marks::new();
-    let mut silent = Vec::new();
-    let members = status.nodes.iter().filter_map(|node| node.member.as_ref());
-    for member in members.clone() {
-        match digests_of(member).await {
-            Ok(digests) => {
-                for mark in digests {
-                    let hex = mark.digest.iter().map(|byte| format!("{byte:02x}"));
-                    let of_nodes = marks.entry(mark.index).or_default();
-                    of_nodes.insert(member.id, hex.collect());
-                }
-            }
-            Err(failure) => silent.push(format!("cannot compare node {}: {failure}", member.id)),
-        }
-    }
-    if output == Output::Json {
-        say(&serde_json::to_string(&marks).map_err(Failure::failed)?);
-    } else {
-        for (index, digests) in &marks {
-            for (node, hex) in digests {
-                say(&format!("mark {index}  node {node}  {hex}"));
-            }
-        }
-    }
-    for line in &silent {
-        tracing::warn!("{line}");
-    }
-    compare(&marks, members.clone().count()).map_err(Failure::Failed)?;
-    // Of the marks that most nodes have, this is the newest.
-    let widest = marks.iter().max_by_key(|(_, digests)| digests.len());
-    if let (Output::Text, Some((index, digests))) = (output, widest) {
-        say(&match digests.len() {
-            1 => format!("the only node has a digest at entry {index}"),
-            count => format!("{count} nodes hold the same state at entry {index}"),
-        });
-        for member in members.filter(|member| !digests.contains_key(&member.id)) {
-            tracing::warn!("node {} has no digest at entry {index}", member.id);
-        }
-    }
-    Ok(())
-}
-
-async fn digests_of(member: &admin::Member) -> Result<Vec<admin::MarkDigest>, Failure> {
-    let mut client = connect(&member.grpc_address).await?;
-    match timeout(ASK_LIMIT, client.digest(admin::DigestRequest {})).await {
-        Ok(Ok(answer)) => Ok(answer.into_inner().digests),
-        Ok(Err(status)) => Err(Failure::failed(status.message())),
-        Err(_) => Err(Failure::failed("the node does not answer")),
-    }
-}
-
-/// Fails when digests of the same mark differ, or when no two nodes have the same mark, since
-/// nothing was compared then. A single node needs only one mark.
-fn compare(marks: &Marks, members: usize) -> Result<(), String> {
-    let differs = |digests: &BTreeMap<u64, String>| {
-        let mut values = digests.values();
-        let first = values.next();
-        values.any(|other| Some(other) != first)
-    };
-    if let Some((index, _)) = marks.iter().find(|(_, digests)| differs(digests)) {
-        return Err(format!(
-            "the nodes' states differ at mark {index}: a node in the minority repairs itself from \
-             the others; if it does not, replace it"
-        ));
-    }
-    let compared = marks.values().any(|digests| digests.len() > 1);
-    if compared || (members == 1 && !marks.is_empty()) {
-        return Ok(());
-    }
-    Err(
-        "nothing was compared: no two nodes have the digest of the same mark. Nodes write a mark \
-         every 30 s while the state changes, so try again later"
-            .to_owned(),
-    )
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    #[test]
-    fn digests_count_only_when_something_was_compared() {
-        let marks = |of: &[(u64, u64, &str)]| {
-            let mut marks = Marks::new();
-            for (index, node, hex) in of {
-                let of_nodes = marks.entry(*index).or_default();
-                of_nodes.insert(*node, (*hex).to_owned());
-            }
-            marks
-        };
-        let equal = marks(&[(5, 1, "a"), (5, 2, "a"), (9, 1, "b")]);
-        assert_eq!(compare(&equal, 3), Ok(()));
-        let apart = compare(&marks(&[(5, 1, "a"), (9, 2, "b")]), 3).unwrap_err();
-        assert!(apart.contains("nothing was compared"), "{apart}");
-        assert!(compare(&Marks::new(), 1).is_err());
-        assert_eq!(compare(&marks(&[(5, 1, "a")]), 1), Ok(()));
-        let other = compare(&marks(&[(5, 1, "a"), (5, 3, "b")]), 3).unwrap_err();
-        assert!(other.contains("differ at mark 5"), "{other}");
-    }
 
     #[test]
     fn the_status_shape_is_a_promise() {

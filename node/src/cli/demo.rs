@@ -79,6 +79,8 @@ async fn play(dir: &Path) -> Result<(), Failure> {
         port: 0,
         http_port: 0,
         memory_mib: crate::sizes::DEFAULT_MEMORY_MIB,
+        dynamic_config_file: None,
+        secure: Default::default(),
         seed: SeedArgs::default(),
     };
     let mut told = Err(Failure::failed("the cluster ended before the demo"));

@@ -4,30 +4,28 @@ pub mod child;
 pub mod file;
 pub mod lock;
 pub mod ports;
+mod secure;
+mod startup;
+
+pub use secure::SecureArgs;
 
 use crate::cli::proxy::backend::{Backend, Backends, Lane};
 use crate::cli::proxy::front::{CONNECTIONS_MAX, Front};
 use crate::cli::server::SeedArgs;
-use crate::cli::{Failure, http_get, one_thread_runtime, say, wait_for_stop_signal, watched};
+use crate::cli::{Failure, one_thread_runtime, say, wait_for_stop_signal, watched};
 use crate::config;
 use crate::sizes::DEFAULT_MEMORY_MIB;
 use child::{ChildEvent, ChildSpec};
 use file::{DevFile, DevNode};
 use ports::NodePorts;
+use secure::Secured;
+use startup::{START_LIMIT, serving};
 use std::path::{Path, PathBuf};
-use std::time::Duration;
-use steadfast_proto::internal::admin::v1 as admin;
 use steadfast_raft::Watchdog;
 use tokio::net::TcpListener;
 use tokio::sync::mpsc;
 use tokio::task::JoinSet;
-use tokio::time::{Instant, timeout_at};
 use tokio_util::sync::CancellationToken;
-
-/// The start fails when a node does not serve within this time.
-const START_LIMIT: Duration = Duration::from_secs(60);
-/// The pause between two checks whether a node serves.
-const START_POLL: Duration = Duration::from_millis(50);
 
 /// Options of `steadfast dev`.
 #[derive(Debug, Clone, clap::Args)]
@@ -57,6 +55,11 @@ pub struct DevArgs {
     #[arg(long, env = "STEADFAST_MEMORY_MIB", value_name = "MIB",
           default_value_t = DEFAULT_MEMORY_MIB, value_parser = config::memory_mib)]
     pub memory_mib: u64,
+    /// Read Temporal's dynamic configuration from this YAML file, also when it changes
+    #[arg(long, env = "STEADFAST_DYNAMIC_CONFIG_FILE", value_name = "FILE")]
+    pub dynamic_config_file: Option<PathBuf>,
+    #[command(flatten)]
+    pub secure: SecureArgs,
     /// What the cluster begins with
     #[command(flatten)]
     pub seed: SeedArgs,
@@ -190,9 +193,16 @@ pub(crate) async fn serve(
     let grpc = listen(args.port, "the front door, --port").await?;
     let http = listen(args.http_port, "the front door, --http-port").await?;
     let door = grpc.local_addr().map_err(file_error)?.to_string();
-    let specs = child_specs(args, &data_dir, &ports, &door, node_logs)?;
+    let secured = args.secure.prepare(&data_dir)?;
+    let mut specs = child_specs(args, &data_dir, &ports, &door, node_logs)?;
+    let config = args.dynamic_config_file.iter();
+    let config = config.map(|file| format!("--dynamic-config-file={}", file.display()));
+    for spec in &mut specs {
+        spec.log_options
+            .extend(secured.node_options.iter().cloned().chain(config.clone()));
+    }
     watched(async {
-        let cluster = Cluster::start(data_dir, specs, node_logs, grpc, http)?;
+        let cluster = Cluster::start(data_dir, specs, node_logs, secured, grpc, http)?;
         cluster.run(until).await
     })
     .await
@@ -262,6 +272,7 @@ struct Cluster {
     /// Whether `dev.json` was written. This happens once all nodes serve, and after each later restart.
     published: bool,
     node_logs: NodeLogs,
+    secured: Secured,
     happened: mpsc::Receiver<ChildEvent>,
     children: JoinSet<()>,
     /// Ends the children.
@@ -275,6 +286,7 @@ impl Cluster {
         data_dir: PathBuf,
         specs: Vec<ChildSpec>,
         node_logs: NodeLogs,
+        secured: Secured,
         grpc: TcpListener,
         http: TcpListener,
     ) -> Result<Cluster, Failure> {
@@ -295,7 +307,7 @@ impl Cluster {
                 http: node.http.clone(),
             })
             .collect();
-        let backends = Backends::watch(nodes, close.clone());
+        let backends = Backends::watch_with(nodes, secured.dialer.clone(), close.clone());
         for (lane, listener) in [(Lane::Grpc, grpc), (Lane::Http, http)] {
             let front = Front {
                 lane,
@@ -316,6 +328,7 @@ impl Cluster {
             file,
             published: false,
             node_logs,
+            secured,
             happened,
             children,
             stop,
@@ -347,7 +360,7 @@ impl Cluster {
     }
 
     async fn watch(&mut self) -> Result<(), DevError> {
-        let serving = serving(self.file.nodes.clone());
+        let serving = serving(self.file.nodes.clone(), self.secured.client.clone());
         tokio::pin!(serving);
         loop {
             tokio::select! {
@@ -415,8 +428,10 @@ impl Cluster {
             "steadfast dev: {nodes_serve} at {} (gRPC)",
             file.grpc
         ));
+        let has_tls = self.secured.client.tls.is_some();
+        let scheme = if has_tls { "https" } else { "http" };
         self.say(&format!(
-            "  start page, health and metrics  http://{}",
+            "  start page, health and metrics  {scheme}://{}",
             file.http
         ));
         for node in &file.nodes {
@@ -436,67 +451,11 @@ impl Cluster {
             "  data in {}; Ctrl-C stops all",
             self.data_dir.display()
         ));
-    }
-}
-
-/// Waits until every node serves linearizable reads, and returns the cluster's id.
-async fn serving(nodes: Vec<DevNode>) -> Result<String, DevError> {
-    let deadline = Instant::now() + START_LIMIT;
-    for node in &nodes {
-        let ready = async {
-            loop {
-                let answer = http_get::get(&node.http, "/health/ready", START_LIMIT).await;
-                if matches!(answer, Ok((200, _))) {
-                    return;
-                }
-                tokio::time::sleep(START_POLL).await;
-            }
-        };
-        timeout_at(deadline, ready)
-            .await
-            .map_err(|_| DevError::NotReady { id: node.id })?;
-    }
-    let Some(first) = nodes.first() else {
-        return Ok(String::new());
-    };
-    let cluster_id = timeout_at(deadline, cluster_id(first))
-        .await
-        .map_err(|_| DevError::NotReady { id: first.id })?;
-    Watchdog::current().task("engine version", enable_newest_engine_version(nodes));
-    Ok(cluster_id)
-}
-
-/// Raises the engine version to the newest. This is safe because all nodes run this program.
-async fn enable_newest_engine_version(nodes: Vec<DevNode>) {
-    const TRIES: u32 = 20;
-    for _ in 0..TRIES {
-        for node in &nodes {
-            let address = format!("http://{}", node.grpc);
-            let client = admin::admin_service_client::AdminServiceClient::connect(address);
-            let newest = admin::RaiseEngineVersionRequest { to: 0 };
-            // Only the leader accepts this, once it knows which versions the other nodes support.
-            if let Ok(mut client) = client.await
-                && client.raise_engine_version(newest).await.is_ok()
-            {
-                return;
-            }
+        if has_tls {
+            self.say(&format!("export TEMPORAL_ADDRESS={}", file.grpc));
         }
-        tokio::time::sleep(Duration::from_millis(500)).await;
-    }
-}
-
-async fn cluster_id(node: &DevNode) -> String {
-    loop {
-        let client = admin::admin_service_client::AdminServiceClient::connect(format!(
-            "http://{}",
-            node.grpc
-        ));
-        if let Ok(mut client) = client.await
-            && let Ok(answer) = client.status(admin::StatusRequest {}).await
-            && !answer.get_ref().cluster_id.is_empty()
-        {
-            return answer.into_inner().cluster_id;
+        for (name, value) in &self.secured.exports {
+            self.say(&format!("export {name}={value}"));
         }
-        tokio::time::sleep(START_POLL).await;
     }
 }

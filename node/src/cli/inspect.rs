@@ -273,6 +273,8 @@ fn record_kind(record: &Record) -> &'static str {
         Record::BatchJob(_) => "batch_job",
         Record::BatchProgress(_) => "batch_progress",
         Record::QueueConfig(_) => "queue_config",
+        Record::ApiKey(_) => "api_key",
+        Record::ConfigFile(_) => "config_file",
         Record::Posting => "posting",
         Record::IndexProgress(_) => "index_progress",
         Record::ExecutionCount(_) => "execution_count",

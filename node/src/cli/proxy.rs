@@ -11,6 +11,7 @@ mod resets;
 use crate::cli::{Failure, one_thread_runtime, say, wait_for_stop_signal, watched};
 use crate::config;
 use backend::{Backend, Backends, Lane};
+use steadfast_net::Dialer;
 use tokio::net::TcpListener;
 use tokio_util::sync::CancellationToken;
 
@@ -33,6 +34,9 @@ pub struct ProxyArgs {
     #[arg(long, env = "STEADFAST_MAX_CONNECTIONS", default_value_t = front::CONNECTIONS_MAX,
           value_parser = clap::value_parser!(u32).range(1..=65_536))]
     pub max_connections: u32,
+    /// Probe the nodes by HTTPS, and trust the CAs of this file. The TLS of clients passes through
+    #[arg(long, env = "STEADFAST_TLS_CA_PATH", value_name = "FILE")]
+    pub tls_ca_path: Option<std::path::PathBuf>,
 }
 
 fn backend(text: &str) -> Result<Backend, String> {
@@ -55,7 +59,11 @@ pub fn run(args: ProxyArgs) -> Result<(), Failure> {
             ))
         })?;
         let stop = CancellationToken::new();
-        let backends = Backends::watch(args.node, stop.clone());
+        let dialer = args.tls_ca_path.map_or(Dialer::Plaintext, Dialer::Trusting);
+        dialer
+            .check()
+            .map_err(|error| Failure::Usage(error.to_string()))?;
+        let backends = Backends::watch_with(args.node, dialer, stop.clone());
         let address = listener.local_addr().map_err(Failure::failed)?;
         say(&format!(
             "steadfast proxy: {address} connects clients to {} nodes",

@@ -205,6 +205,7 @@ fn print_result(args: &RestoreArgs, members: &BTreeMap<u64, Peer>, restored: &Re
     if args.from_data_dir.is_some() {
         say("changes that the old cluster acknowledged without that node are missing");
     }
+    say("the API keys are restored; add the options for TLS and access control if you use them");
     say("copy each data directory to its machine, then start the nodes:");
     for (id, dir) in &restored.data_dirs {
         let command = start_command(*id, dir, &args.cluster_name, members);

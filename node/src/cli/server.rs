@@ -1,10 +1,15 @@
 //! `steadfast server`: runs one node.
 
 mod free_memory;
+mod reload;
+mod security;
 mod stall;
+
+pub use security::{ClientCertificates, SecurityArgs};
 
 use crate::cli::{Failure, wait_for_stop_signal};
 use crate::config::{self, ConfigError};
+use crate::dynamic_config::ConfigFile;
 use crate::node::{Environment, Node, NodeOptions};
 use crate::shard::Seed;
 use crate::sizes::{DEFAULT_MEMORY_MIB, Sizes};
@@ -12,11 +17,14 @@ use std::collections::BTreeMap;
 use std::path::PathBuf;
 use std::time::Duration;
 use steadfast_engine::{NEWEST_ENGINE_VERSION, OLDEST_ENGINE_VERSION};
-use steadfast_raft::{DEFAULT_HEARTBEAT_MS, HEARTBEAT_MS, Timing};
+use steadfast_raft::{DEFAULT_HEARTBEAT_MS, HEARTBEAT_MS, Timing, Watchdog};
+use tokio::signal::unix::{SignalKind, signal};
 use tokio::time::timeout;
+use tokio_util::task::AbortOnDropHandle;
 
 /// Supervisors often kill a process that does not end within ten seconds after SIGTERM.
 const STOP_WITHIN: Duration = Duration::from_secs(9);
+const FLUSH_WITHIN: Duration = Duration::from_millis(400);
 
 /// Options of `steadfast server`.
 #[derive(Debug, Clone, clap::Args)]
@@ -87,6 +95,10 @@ pub struct ServerArgs {
     #[arg(long, env = "STEADFAST_MEMORY_MIB", value_name = "MIB",
           default_value_t = DEFAULT_MEMORY_MIB, value_parser = config::memory_mib)]
     pub memory_mib: u64,
+    /// Read Temporal's dynamic configuration from this YAML file, also when it changes. Give each node
+    /// the same file
+    #[arg(long, env = "STEADFAST_DYNAMIC_CONFIG_FILE", value_name = "FILE")]
+    pub dynamic_config_file: Option<PathBuf>,
     /// What a new cluster begins with
     #[command(flatten)]
     pub seed: SeedArgs,
@@ -98,6 +110,8 @@ pub struct ServerArgs {
     /// The `steadfast dev` process that this node must not outlive
     #[arg(long, hide = true)]
     pub dev_parent: Option<u32>,
+    #[command(flatten)]
+    pub security: SecurityArgs,
 }
 
 /// What the first bootstrap puts into the state; ignored by a cluster that exists.
@@ -259,12 +273,23 @@ pub fn run(args: ServerArgs) -> Result<(), Failure> {
     if let Err(error) = rustix::thread::disable_transparent_huge_pages(true) {
         tracing::debug!(%error, "cannot switch transparent huge pages off");
     }
+    let audit_watchdog = Watchdog::default();
+    let config = args.dynamic_config_file.as_deref().map(ConfigFile::load);
+    let files = reload::Files {
+        config: config.transpose()?,
+        security: args.security.load(&audit_watchdog)?,
+        addresses: [
+            identity.advertise_raft_address.clone(),
+            identity.advertise_grpc_address.clone(),
+            identity.advertise_http_address.clone(),
+        ],
+    };
+    files.warn_of_certificates();
     let open = args.open_addresses();
-    if !open.is_empty() {
+    if let (Some(exposure), false) = (security::exposure(&files.security), open.is_empty()) {
         tracing::warn!(
             addresses = open.join(", "),
-            "listens beyond this machine without TLS: whoever reaches these addresses can read \
-             and change everything"
+            "listens beyond this machine {exposure}"
         );
     }
     let runtime = tokio::runtime::Builder::new_multi_thread()
@@ -272,7 +297,7 @@ pub fn run(args: ServerArgs) -> Result<(), Failure> {
         .enable_all()
         .build()
         .map_err(|error| Failure::failed(format!("cannot start the async runtime: {error}")))?;
-    let result = runtime.block_on(serve(args, identity));
+    let result = runtime.block_on(serve(args, identity, files, audit_watchdog));
     // Limits the wait, because a thread may hang in a system call.
     runtime.shutdown_timeout(Duration::from_millis(500));
     result
@@ -291,14 +316,23 @@ pub(crate) fn end_with_parent(parent: u32) -> Result<(), Failure> {
     Ok(())
 }
 
-async fn serve(args: ServerArgs, identity: Identity) -> Result<(), Failure> {
+async fn serve(
+    args: ServerArgs,
+    identity: Identity,
+    files: reload::Files,
+    audit_watchdog: Watchdog,
+) -> Result<(), Failure> {
+    // A node without such files ends on SIGHUP, as other programs do.
+    let hangups = (!files.are_none()).then(|| signal(SignalKind::hangup()));
+    let hangups = hangups.transpose().map_err(Failure::failed)?;
+    let security = files.security.clone();
     let id = identity.node_id;
     let asked = wait_for_stop_signal();
     tokio::pin!(asked);
     let sizes = Sizes::of_memory(args.memory_mib);
     let mut environment = Environment::real_with(sizes).map_err(Failure::failed)?;
     environment.timing = Timing::of_heartbeat(Duration::from_millis(args.heartbeat_interval_ms));
-    let start = Node::start_with(node_options(args, identity), environment);
+    let start = Node::start_secured(node_options(args, identity), environment, security.clone());
     // SIGTERM also ends a node that still waits for the other members of a new cluster.
     let node = tokio::select! {
         node = start => node.map_err(Failure::failed)?,
@@ -306,18 +340,29 @@ async fn serve(args: ServerArgs, identity: Identity) -> Result<(), Failure> {
     };
     tracing::info!(node = id, version = env!("CARGO_PKG_VERSION"), "serves");
     let probe = stall::watch(node.shard()).map_err(Failure::failed)?;
+    let reload = hangups.map(|hangups| {
+        let watch = files.watch(node.shard().clone(), hangups);
+        AbortOnDropHandle::new(node.shard().watchdog().task("reload", watch))
+    });
     let _free_memory = free_memory::start(node.shard());
     let ended = tokio::select! {
         ended = &mut asked => ended.map_err(Failure::failed),
+        reason = audit_watchdog.failed() => Err(Failure::failed(reason)),
         reason = node.failed() => {
             tracing::error!(reason, "the node stops");
             Err(Failure::failed(format!("the node cannot go on: {reason}")))
         }
     };
-    drop(probe);
+    // These hold the shard, and the stop waits for its last user.
+    drop((probe, reload));
     // An orderly stop in both cases: another node takes over at once, and running calls can finish.
     if timeout(STOP_WITHIN, node.stop()).await.is_err() {
         tracing::warn!("the orderly stop took too long; the process ends now");
+    }
+    if let Some(audit) = &security.audit
+        && timeout(FLUSH_WITHIN, audit.flush()).await.is_err()
+    {
+        tracing::error!("the last lines of the audit log were not written");
     }
     ended
 }

@@ -1,10 +1,12 @@
 //! Asks the leader whether it serves. A follower forwards calls to the leader, so a follower can
 //! serve only while the leader does.
 
-use crate::cli::http_get::HttpConnection;
-use crate::http::{LeaderAnswer, OWN_ANSWER};
+use crate::http::{OWN_ANSWER, OwnAnswer};
 use std::io;
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
+use steadfast_net::Dialer;
+use steadfast_net::http_get::HttpConnection;
 use tokio::sync::Mutex;
 
 /// Limits the wait for the leader's answer. The limit of the page that needs this answer is shorter.
@@ -14,16 +16,32 @@ const LEADER_LIMIT: Duration = Duration::from_millis(500);
 #[derive(Debug, Default)]
 pub struct LeaderProbe {
     kept: Mutex<Option<(String, HttpConnection)>>,
+    dialer: Dialer,
+    applied: AtomicU64,
 }
 
 impl LeaderProbe {
+    pub(crate) fn new(dialer: Dialer) -> Self {
+        Self {
+            dialer,
+            ..Self::default()
+        }
+    }
+
+    /// Returns the last log entry that a leader had applied when it was asked.
+    pub(crate) fn applied(&self) -> u64 {
+        self.applied.load(Ordering::Relaxed)
+    }
+
     /// Returns whether the node at this HTTP address is the leader and serves linearizable reads.
     pub async fn serves(&self, http_address: &str) -> bool {
         let mut kept = self.kept.lock().await;
         // Takes the connection out, so that a cancelled request does not leave a half-read connection.
         let connection = kept.take().filter(|(to, _)| to == http_address);
-        match ask(connection.map(|(_, connection)| connection), http_address).await {
-            Ok((answer, connection)) => {
+        let connection = connection.map(|(_, connection)| connection);
+        match ask(connection, &self.dialer, http_address).await {
+            Ok((OwnAnswer { answer, applied }, connection)) => {
+                self.applied.fetch_max(applied, Ordering::Relaxed);
                 *kept = Some((http_address.to_string(), connection));
                 answer.leads && answer.ready
             }
@@ -34,11 +52,12 @@ impl LeaderProbe {
 
 async fn ask(
     connection: Option<HttpConnection>,
+    dialer: &Dialer,
     address: &str,
-) -> io::Result<(LeaderAnswer, HttpConnection)> {
+) -> io::Result<(OwnAnswer, HttpConnection)> {
     let mut connection = match connection {
         Some(connection) => connection,
-        None => HttpConnection::connect(address, LEADER_LIMIT).await?,
+        None => HttpConnection::dial(dialer, address, LEADER_LIMIT).await?,
     };
     let (_, body) = connection.get(OWN_ANSWER, LEADER_LIMIT).await?;
     let answer = serde_json::from_slice(&body).map_err(io::Error::other)?;

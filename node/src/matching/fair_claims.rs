@@ -11,17 +11,6 @@ use steadfast_engine::{Fault, Tables};
 const READS_PER_CLAIM: usize = 16;
 
 impl Matching {
-    /// Turns fairness on or off for all queues.
-    pub(crate) fn set_fair(&self, is_fair: bool) {
-        let mut state = self.lock();
-        if state.is_fair != is_fair {
-            state.is_fair = is_fair;
-            // The next look reads each queue again.
-            state.backlogs.clear();
-            state.backlogs_dropped += 1;
-        }
-    }
-
     /// Sets the limits and weights of a queue's fairness keys.
     pub(crate) fn set_fairness(&self, queue: &QueueKey, settings: FairnessSettings) {
         let mut state = self.lock();
@@ -43,17 +32,21 @@ impl Matching {
     pub(crate) fn claim_by_fairness(
         &self,
         queue: &QueueKey,
+        is_fair: bool,
         before: BacklogScan,
         tables: &dyn Tables,
         limit: usize,
     ) -> Result<Option<FairClaims>, Fault> {
         let (mut backlog, dropped) = {
             let mut state = self.lock();
-            if !state.uses_keys(queue) {
+            // After a change of the setting, the queue is read again.
+            let backlog = state.backlogs.remove(queue);
+            let backlog = backlog.filter(|backlog| backlog.is_fair() == is_fair);
+            if !is_fair && !state.limits_keys(queue) {
                 return Ok(None);
             }
-            let backlog = state.backlogs.remove(queue);
-            let backlog = backlog.unwrap_or_else(|| FairBacklog::new(state.settings(queue)));
+            let new = || FairBacklog::new(state.settings(queue, is_fair));
+            let backlog = backlog.unwrap_or_else(new);
             (backlog, state.backlogs_dropped)
         };
         // Other threads use the polls meanwhile. Only the proposer's loop reads backlogs.
@@ -97,19 +90,14 @@ impl State {
         self.backlogs_dropped += 1;
     }
 
-    /// Returns whether fairness keys matter in a queue.
-    fn uses_keys(&self, queue: &QueueKey) -> bool {
-        self.is_fair || self.limits_keys(queue)
-    }
-
     pub(super) fn limits_keys(&self, queue: &QueueKey) -> bool {
         let settings = self.fairness.get(queue);
         settings.is_some_and(|settings| settings.key_rate.is_some())
     }
 
-    fn settings(&self, queue: &QueueKey) -> FairnessSettings {
+    fn settings(&self, queue: &QueueKey, is_fair: bool) -> FairnessSettings {
         let mut settings = self.fairness.get(queue).cloned().unwrap_or_default();
-        settings.is_fair = self.is_fair;
+        settings.is_fair = is_fair;
         settings
     }
 

@@ -72,6 +72,10 @@ struct Lane {
 }
 
 impl FairBacklog {
+    pub(super) fn is_fair(&self) -> bool {
+        self.settings.is_fair
+    }
+
     pub(super) fn new(settings: FairnessSettings) -> Self {
         Self {
             limits: KeyLimits::new(settings.key_rate),

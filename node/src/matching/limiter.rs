@@ -1,4 +1,4 @@
-//! Limits how fast a task queue gives out its tasks.
+//! Limits a rate, such as that at which a task queue gives out its tasks.
 
 use std::time::Duration;
 use tokio::time::Instant;
@@ -6,10 +6,11 @@ use tokio::time::Instant;
 /// The longest wait that a limiter reports.
 const WAIT_MAX: Duration = Duration::from_secs(3_600);
 
-/// A token bucket that holds the tasks of one second, but at least one.
+/// A token bucket that holds the tasks of some seconds, but at least one.
 #[derive(Debug)]
-pub(super) struct Limiter {
+pub(crate) struct Limiter {
     per_second: f64,
+    burst_seconds: f64,
     available: f64,
     at: Instant,
     /// When a task was last held back.
@@ -17,10 +18,19 @@ pub(super) struct Limiter {
 }
 
 impl Limiter {
-    pub(super) fn new(per_second: f64) -> Self {
+    pub(crate) fn new(per_second: f64) -> Self {
+        Self::with_burst(per_second, 1.0)
+    }
+
+    pub(crate) fn is_for(&self, per_second: f64, burst_seconds: f64) -> bool {
+        (self.per_second, self.burst_seconds) == (per_second, burst_seconds)
+    }
+
+    pub(crate) fn with_burst(per_second: f64, burst_seconds: f64) -> Self {
         Self {
             per_second,
-            available: burst(per_second),
+            burst_seconds,
+            available: burst(per_second * burst_seconds),
             at: Instant::now(),
             refused_at: None,
         }
@@ -34,11 +44,11 @@ impl Limiter {
     pub(super) fn set(&mut self, per_second: f64) {
         self.refill();
         self.per_second = per_second;
-        self.available = self.available.min(burst(per_second));
+        self.available = self.available.min(burst(per_second * self.burst_seconds));
     }
 
     /// Takes a task's share. Returns false if the task must wait.
-    pub(super) fn take(&mut self) -> bool {
+    pub(crate) fn take(&mut self) -> bool {
         self.refill();
         if self.available < 1.0 {
             self.refused_at = Some(self.at);
@@ -50,7 +60,7 @@ impl Limiter {
 
     /// Returns a share that no task has used.
     pub(super) fn put_back(&mut self) {
-        self.available = (self.available + 1.0).min(burst(self.per_second));
+        self.available = (self.available + 1.0).min(burst(self.per_second * self.burst_seconds));
     }
 
     /// Returns whether a task may go now.
@@ -72,7 +82,7 @@ impl Limiter {
     /// Returns whether a new limiter would allow the same tasks.
     pub(super) fn is_full(&mut self) -> bool {
         self.refill();
-        self.available >= burst(self.per_second)
+        self.available >= burst(self.per_second * self.burst_seconds)
     }
 
     pub(super) fn was_active_within(&self, time: Duration) -> bool {
@@ -82,7 +92,7 @@ impl Limiter {
     fn refill(&mut self) {
         let now = Instant::now();
         let gained = now.duration_since(self.at).as_secs_f64() * self.per_second;
-        self.available = (self.available + gained).min(burst(self.per_second));
+        self.available = (self.available + gained).min(burst(self.per_second * self.burst_seconds));
         self.at = now;
     }
 }

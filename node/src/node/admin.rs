@@ -199,6 +199,12 @@ impl Admin for NodeAdmin {
             .map_err(|error| self.convert_error(error))
     }
 
+    async fn update_member(&self, id: u64, raft_address: &str) -> Result<(), AdminError> {
+        self.require_leader()?;
+        let updated = self.raft.update_member(id, raft_address).await;
+        updated.map_err(|error| self.convert_error(error))
+    }
+
     async fn remove_member(&self, id: u64) -> Result<(), AdminError> {
         self.raft
             .remove(id)

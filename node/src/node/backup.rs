@@ -4,6 +4,7 @@ use crate::api::{AdminError, BackupStream};
 use crate::shard::Shard;
 use std::collections::BTreeMap;
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 use steadfast_engine::read::namespace;
 use steadfast_proto::internal::admin::v1 as wire;
@@ -87,12 +88,16 @@ impl Backups {
             0 => DEFAULT_BYTES_PER_SECOND,
             given => given,
         };
-        let watchdog = self.shard.watchdog().clone();
+        let (shard, watchdog) = (self.shard.clone(), self.shard.watchdog().clone());
         let (parts, stream) = mpsc::channel(WAITING_PARTS_MAX);
         watchdog.clone().task("backup", async move {
             let sent = send_files(pinned, head, request.held, &parts, pace);
             match watchdog.call(sent).await {
-                Some(Ok(())) => {}
+                Some(Ok(true)) => {
+                    let now = shard.known_time().to_proto().seconds.unsigned_abs();
+                    shard.telemetry().last_backup.store(now, Ordering::Relaxed);
+                }
+                Some(Ok(false)) => {}
                 Some(Err(why)) => send_failure(&parts, why).await,
                 None => send_failure(&parts, "a bug, see the node's log".to_owned()).await,
             }
@@ -123,18 +128,18 @@ impl Backups {
 
 type Parts = mpsc::Sender<Result<wire::BackupPart, Status>>;
 
-/// Sends all bytes that the client does not hold, as long as it listens. The error says why a file
-/// cannot be read.
+/// Sends all bytes that the client does not hold, and returns whether it took them. The error
+/// says why a file cannot be read.
 async fn send_files(
     pinned: PinnedManifest,
     head: wire::BackupHead,
     held: BTreeMap<String, u64>,
     parts: &Parts,
     pace: u64,
-) -> Result<(), String> {
+) -> Result<bool, String> {
     let begun = Instant::now();
     if !send_part(parts, Ok(Part::Head(head))).await {
-        return Ok(());
+        return Ok(false);
     }
     let mut sent: u64 = 0;
     let files: Vec<_> = pinned.manifest().files().cloned().collect();
@@ -161,7 +166,7 @@ async fn send_files(
                 bytes,
             };
             if !send_part(parts, Ok(Part::Chunk(chunk))).await {
-                return Ok(());
+                return Ok(false);
             }
             offset += length;
             sent += length;
@@ -171,7 +176,7 @@ async fn send_files(
         blocking(move || from.check_file(&file.name)).await?;
     }
     tracing::info!(bytes = sent, "a backup was sent");
-    Ok(())
+    Ok(true)
 }
 
 /// Runs work on the disk outside the runtime's threads, and passes its panic on.

@@ -1,10 +1,14 @@
 //! The health and the metrics of a node, for the HTTP pages.
 
+use crate::access::Security;
 use crate::http::{Health, LeaderProbe};
 use crate::open_files::{self, Ports};
 use crate::shard::Shard;
 use crate::telemetry::Page;
+use prometheus::process_collector::ProcessCollector;
 use std::pin::Pin;
+use std::sync::atomic::{AtomicBool, Ordering};
+use steadfast_net::Tls;
 use steadfast_raft::RaftNode;
 use steadfast_storage::log::Log;
 
@@ -15,16 +19,27 @@ pub(super) struct NodeHealth {
     log: Log,
     ports: Ports,
     probe: LeaderProbe,
+    tls: Option<Tls>,
+    /// Stays set, because load must not take a working node out of service.
+    has_caught_up: AtomicBool,
 }
 
 impl NodeHealth {
-    pub(super) fn new(raft: RaftNode, shard: Shard, log: Log, ports: Ports) -> Self {
+    pub(super) fn new(
+        raft: RaftNode,
+        shard: Shard,
+        log: Log,
+        ports: Ports,
+        security: &Security,
+    ) -> Self {
         Self {
             raft,
             shard,
             log,
             ports,
-            probe: LeaderProbe::default(),
+            probe: LeaderProbe::new(security.dialer()),
+            tls: security.tls.clone(),
+            has_caught_up: AtomicBool::new(false),
         }
     }
 }
@@ -64,6 +79,20 @@ impl Health for NodeHealth {
         })
     }
 
+    fn has_caught_up(&self) -> Pin<Box<dyn Future<Output = bool> + Send + '_>> {
+        Box::pin(async move {
+            if !self.has_caught_up.load(Ordering::Relaxed) {
+                self.shard.wait_for_entry(self.probe.applied()).await;
+                self.has_caught_up.store(true, Ordering::Relaxed);
+            }
+            !self.shard.polls_end().is_cancelled()
+        })
+    }
+
+    fn applied(&self) -> u64 {
+        self.shard.view().applied()
+    }
+
     fn problems(&self) -> Vec<String> {
         self.raft.reach().problems()
     }
@@ -82,6 +111,10 @@ impl Health for NodeHealth {
         page.gauge("log_cached_bytes", log.cached_bytes);
         page.counter("log_disk_reads_total", log.disk_reads);
         open_files::render(&self.ports, &mut page);
+        let ends = self.tls.iter().flat_map(Tls::expiries);
+        let ends = ends.map(|(name, seconds)| ([name], seconds as f64));
+        page.gauges("steadfast_certificate_expires_timestamp_seconds", ends);
+        page.collect(&[&ProcessCollector::for_self()]);
         page.done()
     }
 }

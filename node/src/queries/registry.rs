@@ -5,7 +5,7 @@ use parking_lot::Mutex;
 use prost::Message;
 use std::collections::BTreeMap;
 use std::sync::{Arc, Weak};
-use steadfast_engine::id::RunRef;
+use steadfast_engine::id::{NamespaceNumber, RunRef};
 use steadfast_engine::mutation::TaskToken;
 use steadfast_proto::temporal::common::v1::Payloads;
 use steadfast_proto::temporal::enums::v1::QueryResultType;
@@ -194,6 +194,10 @@ impl Registry {
         for (id, answer) in answers {
             self.respond(&id, answer);
         }
+    }
+
+    pub(super) fn namespace_of(&self, id: &str) -> Option<NamespaceNumber> {
+        self.state.lock().runs.get(id).map(|run| run.namespace)
     }
 
     pub(super) fn respond(&self, id: &str, answer: QueryAnswer) -> bool {

@@ -111,6 +111,9 @@ impl Machine {
             transitions: _,
         } = isolated.applied;
         core.time.applied(proposed.now);
+        if !self.again && core.in_office() {
+            core.count_closed(&changes, proposed.now);
+        }
         core.store.merge(convert_changes(changes), position);
         let used: BTreeSet<_> = effects
             .iter()
@@ -124,6 +127,7 @@ impl Machine {
                 | Effect::OutboxReady(_)
                 | Effect::DeleteRun(_)
                 | Effect::BatchJobStarted
+                | Effect::ApiKeyRevoked
                 | Effect::QueueConfigChanged { .. }
                 | Effect::WorkerShutDown { .. } => None,
             })
@@ -179,6 +183,7 @@ impl StateMachine for Machine {
         let Some(last) = batch.last().map(|committed| committed.position.index) else {
             return Ok(());
         };
+        let begun = tokio::time::Instant::now();
         for Committed { position, content } in batch {
             match content {
                 Content::Blank => self.core.store.merge(Vec::new(), position),
@@ -192,6 +197,8 @@ impl StateMachine for Machine {
             }
         }
         self.core.applied.send_replace(last);
+        let applies = &self.core.telemetry.series.applies;
+        applies.observe(begun.elapsed().as_secs_f64());
         Ok(())
     }
 

@@ -11,7 +11,7 @@ use super::{Core, Office};
 use crate::matching::{BacklogScan, Claim, FairnessSettings};
 use steadfast_engine::id::QueueKey;
 use steadfast_engine::priority::weight_per_mille;
-use steadfast_engine::read::namespace::{self, setting};
+use steadfast_engine::read::namespace;
 use steadfast_engine::read::queue;
 use steadfast_engine::rules::Rule;
 use steadfast_engine::{Fault, Mutation};
@@ -56,23 +56,8 @@ impl Core {
         }
     }
 
-    /// Applies the setting that makes all queues fair.
-    pub(super) fn apply_fairness(&self, office: &Office) {
-        let view = self.view();
-        let is_fair = || {
-            let setting = setting(&view, FAIRNESS_KEY)?;
-            let is_known = namespace::meta(&view)?.follows(Rule::FairnessKeys);
-            Ok::<_, Fault>(is_known && setting.is_some_and(|value| value == true))
-        };
-        match is_fair() {
-            Ok(is_fair) => office.matching.set_fair(is_fair),
-            Err(fault) => tracing::error!(%fault, "the fairness setting cannot be read"),
-        }
-    }
-
     /// Applies the limits that operators have set for queues.
     pub(super) fn limit_rates(&self, office: &Office) {
-        self.apply_fairness(office);
         match queue::configured(&self.view()) {
             Ok(queues) => {
                 for queue in queues {
@@ -106,7 +91,8 @@ impl Core {
     ) -> Result<Vec<Claim>, Fault> {
         let (matching, view) = (&office.matching, self.view());
         let claims_max = self.sizes.batch(CLAIMS_MAX);
-        if let Some(fair) = matching.claim_by_fairness(queue, before, &view, claims_max)? {
+        let is_fair = is_fair(&view, queue)?;
+        if let Some(fair) = matching.claim_by_fairness(queue, is_fair, before, &view, claims_max)? {
             if fair.has_more {
                 self.request_claims(office, queue);
             }
@@ -150,4 +136,12 @@ impl Core {
             }
         }
     }
+}
+
+/// Returns whether the fairness keys of a queue take turns.
+fn is_fair(view: &super::View, queue: &QueueKey) -> Result<bool, Fault> {
+    let of_queue = Some((&*queue.name, queue.kind));
+    let setting = view.setting(FAIRNESS_KEY, queue.namespace, of_queue)?;
+    Ok(setting.is_some_and(|value| value == true)
+        && namespace::meta(view)?.follows(Rule::FairnessKeys))
 }

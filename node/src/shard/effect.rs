@@ -37,11 +37,12 @@ impl Core {
                     },
                     office,
                 ) => {
-                    self.worker_polls.shut_down(&instance_key);
+                    super::worker_polls::end_polls(self, &queues, &instance_key);
                     if let Some(office) = office {
                         office.matching.forget_poller(&queues, &identity);
                     }
                 }
+                (Effect::ApiKeyRevoked, _) => self.revocations.send_replace(()),
                 (Effect::TaskQueued { queue }, Some(office)) => {
                     office.matching.task_queued(&queue);
                     self.request_claims(office, &queue);

@@ -233,7 +233,6 @@ async fn watch_queues(core: &Core, office: &Office) {
             swept = Instant::now();
             office.matching.sweep();
             office.workers.sweep();
-            core.apply_fairness(office);
         }
         for queue in office.matching.reopened() {
             core.request_claims(office, &queue);

@@ -1,8 +1,10 @@
 //! The shard's gauges.
 
-use super::Core;
+use super::{Core, work_metrics};
 use crate::telemetry::Page;
 use steadfast_engine::quarantine;
+use steadfast_engine::read::{api_key, namespace};
+use steadfast_raft::{Leadership, PeerProgress};
 
 /// Limits the quarantined executions that the gauge counts.
 const QUARANTINED_MAX: usize = 10_000;
@@ -66,5 +68,66 @@ pub(super) fn render(core: &Core, page: &mut Page) {
             "round_trip_microseconds",
             u64::try_from(longest).unwrap_or(u64::MAX),
         );
+        let knows_leader = raft.leadership().borrow().leader.is_some();
+        page.gauge("has_leader", (knows_leader && reach.has_majority()).into());
+        render_peers(
+            &raft.peers(),
+            progress.last_log.unwrap_or_default(),
+            leads,
+            page,
+        );
+    }
+    render_node(core, page);
+    work_metrics::render_backlogs(core, page);
+}
+
+fn render_peers(peers: &[PeerProgress], last_log: u64, leads: bool, page: &mut Page) {
+    let mut add = |name, value: &dyn Fn(&PeerProgress) -> Option<f64>| {
+        let row = |peer: &PeerProgress| Some(([peer.id.to_string()], value(peer)?));
+        page.gauges(name, peers.iter().filter_map(row));
+    };
+    add("steadfast_peer_lag_entries", &|peer| {
+        leads.then(|| last_log.saturating_sub(peer.matched.unwrap_or(0)) as f64)
+    });
+    add("steadfast_peer_last_contact_seconds", &|peer| {
+        Some(peer.last_contact?.as_secs_f64())
+    });
+    add("steadfast_peer_round_trip_seconds", &|peer| {
+        Some(peer.round_trip?.as_secs_f64())
+    });
+}
+
+fn render_node(core: &Core, page: &mut Page) {
+    if let Ok(room) = core.store.space() {
+        page.gauge("disk_free_bytes", room.space.free);
+        page.gauge("disk_size_bytes", room.space.total);
+        page.gauge("disk_low", room.low.into());
+    }
+    let (view, now) = (core.view(), core.time.estimate_now());
+    let engine = namespace::meta(&view).unwrap_or_default().engine_version;
+    let versions = [env!("CARGO_PKG_VERSION"), &engine.to_string()];
+    page.gauges("steadfast_build_info", [(versions, 1.0)]);
+    // The engine limits the number of keys.
+    let keys = api_key::page(&view, "", usize::MAX).unwrap_or_default();
+    let valid = keys.iter().filter(|key| key.revoked_at.is_none());
+    let ends = valid.filter_map(|key| key.expires_at.filter(|end| *end > now));
+    if let Some(end) = ends.min() {
+        let seconds = end.to_proto().seconds.unsigned_abs();
+        page.gauge("api_key_expires_timestamp_seconds", seconds);
+    }
+}
+
+/// Counts the leaders that this node sees. Runs on every node.
+pub(super) async fn count_leaders(core: &Core) {
+    let Some(raft) = core.raft() else { return };
+    let (mut leadership, mut counted) = (raft.leadership(), 0);
+    let is_new = |now: &Leadership, counted| now.leader.is_some() && now.term > counted;
+    while let Ok(term) = leadership
+        .wait_for(|now| is_new(now, counted))
+        .await
+        .map(|now| now.term)
+    {
+        counted = term;
+        core.telemetry.leader_changes.add(1);
     }
 }

@@ -71,6 +71,7 @@ impl Core {
             &self.telemetry.polls_empty
         };
         counter.add(1);
+        self.count_poll(registered.queue.clone(), poll.sticky, polled.as_ref());
         Ok(polled)
     }
 }

@@ -12,6 +12,12 @@ use tokio::time::{Instant, sleep, timeout_at};
 const RETRY: Duration = Duration::from_millis(20);
 
 impl Shard {
+    /// Waits until this node has applied a log entry.
+    pub(crate) async fn wait_for_entry(&self, index: u64) {
+        let mut applied = self.core.applied.subscribe();
+        applied.wait_for(|applied| *applied >= index).await.ok();
+    }
+
     pub(crate) fn readers(&self) -> &Readers {
         &self.core.readers
     }

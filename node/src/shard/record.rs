@@ -3,6 +3,9 @@
 use prost::Message;
 use std::ops::{Bound, Range};
 use std::sync::Arc;
+use steadfast_engine::id::{NamespaceNumber, TaskKind};
+use steadfast_engine::limits::Scope;
+use steadfast_engine::read::namespace::{by_number, setting_in};
 use steadfast_engine::tables::{Changes, KEY_BYTES_MAX, RECORD_BYTES_MAX, keys::SETTINGS};
 use steadfast_engine::{Fault, Key, Record, Tables};
 use steadfast_planted::{Bug, planted};
@@ -68,6 +71,8 @@ impl state::Record for StateRecord {
             | Record::BatchProgress(_)
             | Record::QueueConfig(_)
             | Record::Config(_)
+            | Record::ConfigFile(_)
+            | Record::ApiKey(_)
             | Record::Namespace(_) => 1_024,
             Record::Meta(_)
             | Record::NamespaceName(_)
@@ -108,6 +113,18 @@ impl View {
     /// Creates a view of a store that belongs to no shard.
     pub(crate) fn of(store: &state::StateStore<StateRecord>) -> Self {
         Self(store.view())
+    }
+
+    /// Returns the value of a key of the dynamic configuration in a namespace, or in its queue.
+    pub(crate) fn setting(
+        &self,
+        key: &str,
+        namespace: NamespaceNumber,
+        queue: Option<(&str, TaskKind)>,
+    ) -> Result<Option<serde_json::Value>, Fault> {
+        let found = by_number(self, namespace)?;
+        let namespace = found.as_ref().map_or("", |found| &found.name);
+        setting_in(self, key, &Scope { namespace, queue })
     }
 
     /// Returns the index of the last log entry that the view contains; 0 before the first.

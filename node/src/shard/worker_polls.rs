@@ -10,8 +10,9 @@ use parking_lot::{Mutex, MutexGuard};
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
 use std::time::Duration;
-use steadfast_engine::id::TaskKind;
+use steadfast_engine::id::{QueueKey, TaskKind};
 use steadfast_engine::mutation::TaskToken;
+use steadfast_engine::read::namespace::by_number;
 use tokio::time::{Instant, sleep};
 use tokio_util::sync::CancellationToken;
 
@@ -136,8 +137,28 @@ impl WorkerPolls {
     }
 }
 
+/// Returns the key of a worker. It has the namespace, so that no caller can end the polls of another
+/// namespace.
+pub(crate) fn worker_key(namespace: &str, instance_key: &str) -> String {
+    match instance_key.is_empty() {
+        true => String::new(),
+        false => format!("{}:{namespace}{instance_key}", namespace.len()),
+    }
+}
+
 fn is_remembered(instance_key: &str) -> bool {
     (1..=KEY_BYTES_MAX).contains(&instance_key.len())
+}
+
+/// Ends the polls of a worker whose shutdown is in the log.
+pub(super) fn end_polls(core: &Core, queues: &[QueueKey], instance_key: &str) {
+    let found = queues
+        .first()
+        .map(|it| by_number(&core.view(), it.namespace));
+    if let Some(Ok(Some(namespace))) = found {
+        let key = worker_key(&namespace.name, instance_key);
+        core.worker_polls.shut_down(&key);
+    }
 }
 
 /// Returns the unanswered tasks of stopped workers to their queues. Runs on every node.

@@ -1,6 +1,5 @@
 //! Lanes as bidirectional gRPC streams. Only this module of the peer links uses tonic.
 
-use super::listener::Listener;
 use super::{
     CONNECT_TIMEOUT, LANE_FRAMES, Lane, LinkError, MAX_FRAME_BYTES, RefusedReason, Transport, Wire,
 };
@@ -11,12 +10,13 @@ use proto::peer_service_client::PeerServiceClient;
 use proto::peer_service_server::{PeerService, PeerServiceServer};
 use std::pin::Pin;
 use std::time::Duration;
+use steadfast_net::{Dialer, Listener, Origin, Trust};
 use steadfast_proto::internal::raft::v1 as proto;
 use tokio::sync::mpsc;
 use tokio_stream::wrappers::ReceiverStream;
 use tonic::codegen::BoxStream;
 use tonic::service::Routes;
-use tonic::transport::{Endpoint, Server};
+use tonic::transport::Server;
 use tonic::{Code, Request, Response, Status, Streaming};
 
 /// A dead connection is noticed after this interval plus the time-out, even when nothing is sent.
@@ -25,28 +25,32 @@ const KEEPALIVE_TIMEOUT: Duration = Duration::from_secs(2);
 /// HTTP/2's default window of 64 KiB would stop the pipeline after a single batch.
 const STREAM_WINDOW: u32 = 4 << 20;
 
-/// A transport that opens lanes over TCP.
+/// A transport that opens lanes over TCP, without TLS.
 #[derive(Debug, Clone, Copy, Default)]
 pub struct GrpcTransport;
 
 impl Transport for GrpcTransport {
+    fn connect(&self, address: &str, lane: Lane) -> BoxFuture<'static, Result<Wire, LinkError>> {
+        Transport::connect(&Dialer::Plaintext, address, lane)
+    }
+}
+
+impl Transport for Dialer {
     fn connect(&self, address: &str, _lane: Lane) -> BoxFuture<'static, Result<Wire, LinkError>> {
-        let endpoint = Endpoint::from_shared(format!("http://{address}"));
-        let address = address.to_owned();
+        let endpoint = Dialer::endpoint(address);
+        let (dialer, address) = (self.clone(), address.to_owned());
         Box::pin(async move {
             let unreachable = |error: &dyn std::error::Error| LinkError::Unreachable(text(error));
-            let channel = endpoint
+            let endpoint = endpoint
                 .map_err(|error| unreachable(&error))?
                 .connect_timeout(CONNECT_TIMEOUT)
-                .tcp_nodelay(true)
                 .http2_keep_alive_interval(KEEPALIVE_INTERVAL)
                 .keep_alive_timeout(KEEPALIVE_TIMEOUT)
                 .keep_alive_while_idle(true)
                 .initial_stream_window_size(STREAM_WINDOW)
-                .initial_connection_window_size(STREAM_WINDOW)
-                .connect()
-                .await
-                .map_err(|error| unreachable(&error))?;
+                .initial_connection_window_size(STREAM_WINDOW);
+            let channel = dialer.channel(&endpoint).await;
+            let channel = channel.map_err(|error| unreachable(&error))?;
             let mut client = PeerServiceClient::new(channel)
                 .max_decoding_message_size(MAX_FRAME_BYTES)
                 .max_encoding_message_size(MAX_FRAME_BYTES);
@@ -65,7 +69,7 @@ impl Transport for GrpcTransport {
 
 fn convert_status(status: &Status, address: &str) -> LinkError {
     if status.code() != Code::Unimplemented {
-        return LinkError::Unreachable(status.to_string());
+        return LinkError::Unreachable(text(status));
     }
     LinkError::Refused {
         reason: RefusedReason::Protocol,
@@ -100,11 +104,18 @@ impl PeerService for Service {
         &self,
         request: Request<Streaming<proto::Frame>>,
     ) -> Result<Response<BoxStream<proto::Frame>>, Status> {
+        let certificate = match request.extensions().get().map(Origin::trust) {
+            Some(Trust::Unchecked) => None,
+            Some(Trust::Peer(certificate)) => Some(certificate.clone()),
+            Some(Trust::Client(_) | Trust::Refused(_)) | None => {
+                return Err(Status::unauthenticated(
+                    "this Raft port requires TLS; give the connecting node a peer certificate",
+                ));
+            }
+        };
         let (sender, frames) = mpsc::channel(LANE_FRAMES);
-        self.0.accept(Wire {
-            sender,
-            receiver: until_error(request.into_inner()),
-        });
+        let receiver = until_error(request.into_inner());
+        self.0.accept_from(Wire { sender, receiver }, certificate);
         Ok(Response::new(Box::pin(ReceiverStream::new(frames).map(Ok))))
     }
 }

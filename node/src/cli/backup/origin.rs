@@ -6,7 +6,7 @@ use std::io::{self, Write};
 use std::path::Path;
 
 /// Written before the first state file, so an interrupted backup has it too.
-const ORIGIN: &str = "ORIGIN.json";
+pub(super) const ORIGIN: &str = "ORIGIN.json";
 /// The file with the summary of a finished backup. A restore does not need it.
 pub(super) const SUMMARY: &str = "BACKUP.json";
 

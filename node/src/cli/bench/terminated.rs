@@ -20,9 +20,7 @@ const RETRY_PAUSE: Duration = Duration::from_millis(50);
 
 /// Starts and terminates the workflows, and prints their rate.
 #[expect(clippy::cast_precision_loss, reason = "figures for people")]
-pub(super) async fn run(args: &BenchArgs) -> Result<(), Failure> {
-    let client = RawClient::new(&args.address, &args.namespace, args.connections as usize)
-        .map_err(Failure::failed)?;
+pub(super) async fn run(client: RawClient, args: &BenchArgs) -> Result<(), Failure> {
     let (count, begun) = (args.terminated, Instant::now());
     stream::iter(0..count)
         .map(|number| add(&client, number as usize, args.payload_bytes as usize))

@@ -1,8 +1,9 @@
 //! Reads the CPU time and memory of processes from `/proc`, and the counters of nodes from `/metrics`.
 
 use crate::cli::dev::file::DevFile;
-use crate::cli::http_get;
+use crate::cli::remote;
 use std::time::Duration;
+use steadfast_sdk::client::ConnectOptions;
 
 /// `/proc` shows CPU time in hundredths of a second (`USER_HZ`), whatever the kernel's own clock is.
 const MS_PER_TICK: f64 = 10.0;
@@ -84,8 +85,15 @@ pub(super) struct Counters {
 
 impl Counters {
     /// Returns zeroes when the node does not answer.
-    pub(super) async fn of(http: &str) -> Counters {
-        match http_get::get(http, "/metrics", Duration::from_secs(5)).await {
+    pub(super) async fn of(options: &ConnectOptions, http: &str) -> Counters {
+        let limit = Duration::from_secs(5);
+        let page = async {
+            remote::http(options, http, limit)
+                .await?
+                .get("/metrics", limit)
+                .await
+        };
+        match page.await {
             Ok((200, body)) => Counters::parse(&String::from_utf8_lossy(&body)),
             Ok(_) | Err(_) => Counters::default(),
         }

@@ -104,7 +104,8 @@ fn list(values: &BTreeMap<String, Value>, output: Output) {
         Output::Text if values.is_empty() => say("no key is set, so all defaults are in force"),
         Output::Text => {
             for (key, value) in values {
-                say(&format!("{key} = {value}"));
+                let mark = if is_used(key) { "" } else { "  (no effect)" };
+                say(&format!("{key} = {value}{mark}"));
             }
         }
     }

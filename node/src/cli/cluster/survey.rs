@@ -4,6 +4,7 @@ use super::{Admin, ask};
 use futures::future::join_all;
 use std::time::Duration;
 use steadfast_proto::internal::admin::v1 as admin;
+use steadfast_sdk::client::ConnectOptions;
 use tokio::time::timeout;
 
 /// A node needs up to two seconds to probe the others.
@@ -48,7 +49,8 @@ impl Survey {
     pub(super) async fn take(mut near: Admin, status: admin::StatusResponse) -> Self {
         let members = status.nodes.iter().filter_map(|node| node.member.as_ref());
         let others = members.filter(|member| member.id != status.node_id);
-        let others = join_all(others.map(|member| report_of(member, &status.cluster_id)));
+        let options = near.options.clone();
+        let others = join_all(others.map(|member| report_of(&options, member, &status.cluster_id)));
         let (health, others) = tokio::join!(health_of(&mut near, &status), others);
         Self {
             near: Report { status, health },
@@ -98,8 +100,12 @@ impl Survey {
 }
 
 /// Returns `None` if the member does not answer, or if another node has its address.
-async fn report_of(member: &admin::Member, cluster_id: &str) -> Option<Report> {
-    let (mut client, status) = ask(&member.grpc_address).await.ok()?;
+async fn report_of(
+    options: &ConnectOptions,
+    member: &admin::Member,
+    cluster_id: &str,
+) -> Option<Report> {
+    let (mut client, status) = ask(options, &member.grpc_address).await.ok()?;
     let ids = [cluster_id, &status.cluster_id];
     let same_cluster = ids[0] == ids[1] || ids.contains(&"");
     if status.node_id != member.id || !same_cluster {

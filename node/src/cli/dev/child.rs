@@ -39,7 +39,7 @@ pub struct ChildSpec {
     pub memory_mib: u64,
     /// The initial settings of a new cluster.
     pub seed: SeedArgs,
-    /// Options such as `--log-level`.
+    /// More options, such as `--log-level` and `--tls-dir`.
     pub log_options: Vec<String>,
     /// The file for the node's output; `None` for the output of this process.
     pub log: Option<PathBuf>,

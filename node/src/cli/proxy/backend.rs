@@ -6,8 +6,9 @@ use crate::http::LeaderAnswer;
 use parking_lot::Mutex;
 use std::io;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicUsize, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::time::Duration;
+use steadfast_net::Dialer;
 use steadfast_raft::Watchdog;
 use tokio::sync::watch;
 use tokio::time::{Instant, sleep_until, timeout};
@@ -56,6 +57,7 @@ pub struct Node {
     health: watch::Sender<Health>,
     /// Counts how often the connections to this node were reset. Each change resets them.
     cut: watch::Sender<u64>,
+    has_warned: AtomicBool,
 }
 
 impl Node {
@@ -77,6 +79,7 @@ impl Node {
 #[derive(Debug, Clone)]
 pub struct Backends {
     nodes: Arc<Vec<Node>>,
+    dialer: Dialer,
     turn: Arc<AtomicUsize>,
     resets: Arc<Mutex<Resets>>,
     /// Changes whenever the health of a node changes.
@@ -86,14 +89,21 @@ pub struct Backends {
 impl Backends {
     /// Probes the nodes until `stop`.
     pub fn watch(backends: Vec<Backend>, stop: CancellationToken) -> Backends {
+        Self::watch_with(backends, Dialer::Plaintext, stop)
+    }
+
+    /// As [`Backends::watch`], for nodes that may need TLS.
+    pub fn watch_with(backends: Vec<Backend>, dialer: Dialer, stop: CancellationToken) -> Backends {
         let nodes = backends.into_iter().map(|backend| Node {
             backend,
             health: watch::Sender::new(Health::Down),
             cut: watch::Sender::new(0),
+            has_warned: AtomicBool::new(false),
         });
         let all = Backends {
             resets: Arc::new(Mutex::new(Resets::new(nodes.len()))),
             nodes: Arc::new(nodes.collect()),
+            dialer,
             turn: Arc::default(),
             changes: watch::Sender::new(0),
         };
@@ -147,7 +157,7 @@ impl Backends {
         loop {
             sleep_until(due).await;
             self.resets.lock().asked(index, Instant::now());
-            let mut answer = std::pin::pin!(ask_health(&mut connection, &node.backend.http));
+            let mut answer = std::pin::pin!(ask_health(&mut connection, &self.dialer, node));
             let health = match timeout(PATIENCE_MIN, &mut answer).await {
                 Ok(health) => health,
                 Err(_) => {
@@ -184,13 +194,22 @@ impl Backends {
     }
 }
 
-async fn ask_health(connection: &mut Option<HttpConnection>, address: &str) -> Health {
-    match ask(connection, address).await {
+async fn ask_health(
+    connection: &mut Option<HttpConnection>,
+    dialer: &Dialer,
+    node: &Node,
+) -> Health {
+    match ask(connection, dialer, &node.backend.http).await {
         Ok(LeaderAnswer { ready: false, .. }) => Health::Waiting,
         Ok(LeaderAnswer { leads: true, .. }) => Health::Leads,
         Ok(_) => Health::Serves,
         Err(error) => {
             *connection = None;
+            let text = error.to_string();
+            if text.contains("TLS") && !node.has_warned.swap(true, Ordering::Relaxed) {
+                let node = &node.backend.http;
+                tracing::warn!(node, "cannot probe a node: {text}; check --tls-ca-path");
+            }
             if error.kind() == io::ErrorKind::TimedOut {
                 Health::Silent
             } else {
@@ -200,13 +219,20 @@ async fn ask_health(connection: &mut Option<HttpConnection>, address: &str) -> H
     }
 }
 
-async fn ask(connection: &mut Option<HttpConnection>, address: &str) -> io::Result<LeaderAnswer> {
+async fn ask(
+    connection: &mut Option<HttpConnection>,
+    dialer: &Dialer,
+    address: &str,
+) -> io::Result<LeaderAnswer> {
     if connection.is_none() {
-        *connection = Some(HttpConnection::connect(address, CONNECT_LIMIT).await?);
+        *connection = Some(HttpConnection::dial(dialer, address, CONNECT_LIMIT).await?);
     }
     let Some(open) = connection.as_mut() else {
         return Err(io::ErrorKind::NotConnected.into());
     };
-    let (_, body) = open.get("/leader", PATIENCE_MAX).await?;
+    let (code, body) = open.get("/leader", PATIENCE_MAX).await?;
+    if code != 200 {
+        return Err(io::Error::other(String::from_utf8_lossy(&body).trim()));
+    }
     serde_json::from_slice(&body).map_err(io::Error::other)
 }

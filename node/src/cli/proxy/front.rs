@@ -5,8 +5,8 @@ use crate::open_files;
 use socket2::{SockRef, TcpKeepalive};
 use std::sync::Arc;
 use std::time::Duration;
+use steadfast_net::{Connection, Listener};
 use steadfast_raft::Watchdog;
-use steadfast_raft::transport::listener::{Connection, Listener};
 use tokio::io::copy_bidirectional_with_sizes;
 use tokio::net::{TcpListener, TcpStream};
 use tokio::time::{Instant, timeout, timeout_at};
@@ -61,7 +61,7 @@ impl Front {
 
     async fn carry(&self, mut client: Connection) {
         let Some((mut node, mut cut)) = self.connect().await else {
-            return reset(client.stream());
+            return reset(client.socket());
         };
         // Errors are ignored: without no-delay, some messages only take 40 ms longer.
         node.set_nodelay(true).ok();
@@ -74,8 +74,8 @@ impl Front {
             _ = cut.changed() => false,
         };
         if !copied {
-            reset(client.stream());
-            reset(&node);
+            reset(client.socket());
+            reset(Some(&node));
         }
     }
 
@@ -106,9 +106,9 @@ impl Front {
 }
 
 /// Makes the connection end with a reset, so that the other side learns at once that its calls are lost.
-fn reset(stream: &TcpStream) {
+fn reset(stream: Option<&TcpStream>) {
     // On an error the connection ends in the ordinary way, which callers also handle.
-    stream.set_zero_linger().ok();
+    stream.and_then(|stream| stream.set_zero_linger().ok());
 }
 
 #[cfg(test)]

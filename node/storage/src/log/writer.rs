@@ -31,6 +31,7 @@ pub struct LogWriter {
     /// Index of the last entry whose purge is durable.
     durable_purge: Option<u64>,
     buffer: Vec<u8>,
+    on_sync: Option<Box<dyn Fn(Duration) + Send + Sync>>,
 }
 
 /// Summary of the written records, for the start of the next segment.
@@ -97,6 +98,7 @@ pub(super) fn start(
         options,
         head,
         sealed,
+        on_sync: None,
         written: Written {
             vote,
             committed,
@@ -131,6 +133,11 @@ impl Drop for LogWriter {
 }
 
 impl LogWriter {
+    /// Reports the duration of each sync.
+    pub fn on_sync(&mut self, tell: impl Fn(Duration) + Send + Sync + 'static) {
+        self.on_sync = Some(Box::new(tell));
+    }
+
     /// Writes until all handles are dropped or the disk fails. Blocks, so the caller should use a
     /// separate thread.
     pub fn run(mut self) {
@@ -267,7 +274,9 @@ impl LogWriter {
 
     fn sync(&mut self) -> Result<(), LogFault> {
         if self.head.synced < self.head.end {
+            let begun = tokio::time::Instant::now();
             self.head.sync()?;
+            self.on_sync.iter().for_each(|tell| tell(begun.elapsed()));
             self.shared.lock().counters.syncs += 1;
         }
         self.durable_purge = self.written.purged.map(|purged| purged.index);

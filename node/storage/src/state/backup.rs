@@ -322,6 +322,18 @@ impl Backup {
         &self.manifest
     }
 
+    /// Compares the length and the checksum of each file with the manifest. Passes each length to
+    /// `checked`.
+    ///
+    /// # Errors
+    /// The first file that is missing or damaged.
+    pub fn verify(&self, mut checked: impl FnMut(u64)) -> Result<(), StateError> {
+        self.manifest.files().try_for_each(|entry| {
+            let sound = check_file(&*self.disk, &self.dir.join(&entry.name), entry);
+            sound.map(|()| checked(entry.len))
+        })
+    }
+
     /// Returns up to [`MAX_READ_BYTES`] of a file from `offset` on. Returns fewer only at the end
     /// of the file.
     ///

@@ -4,8 +4,8 @@
 //! admitted requests of its connection need. A read without room for its answer waits.
 
 use super::body::{CollectError, collect, unpack};
-use super::method::Method;
-use super::{NO_DEADLINE, too_large};
+use super::forward::{NO_DEADLINE, too_large};
+use crate::api::rpc::Kind;
 use crate::api::status::convert_unavailable;
 use crate::shard::admission::{Admission, Admitted};
 use crate::shard::{Class, Unavailable};
@@ -16,7 +16,7 @@ use http::HeaderMap;
 use parking_lot::Mutex;
 use std::collections::BTreeMap;
 use std::sync::{Arc, Weak};
-use steadfast_raft::transport::listener::ConnectionId;
+use steadfast_net::ConnectionId;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio::time::{Instant, timeout, timeout_at};
 use tonic::Status;
@@ -56,12 +56,12 @@ impl Room {
     /// Receives and decompresses a request. Returns it with its room.
     pub(super) async fn receive(
         &self,
-        method: Method<'_>,
+        kind: Kind,
         headers: &HeaderMap,
         body: Body,
         refusals: &Counter,
     ) -> Result<(Bytes, Option<Admitted>), Status> {
-        let (admission, class) = match (method.waits_for_worker(), method.is_report()) {
+        let (admission, class) = match (kind.waits_for_worker(), kind == Kind::Report) {
             (true, _) => (&self.waiting, Class::Drains),
             (false, true) => (&self.requests, Class::Drains),
             (false, false) => (&self.requests, Class::Fills),
@@ -82,16 +82,16 @@ impl Room {
         let Ok(collected) = timeout(NO_DEADLINE, collect(body, &mut admit)).await else {
             return Err(convert_unavailable(Unavailable::DeadlineExceeded));
         };
-        let sent = collected.map_err(|error| self.convert_error(method, error))?;
+        let sent = collected.map_err(|error| self.convert_error(kind, error))?;
         let (sent_bytes, request) = (sent.len(), unpack(headers, sent));
         if request.len() > sent_bytes && !admit(request.len()) {
-            return Err(self.convert_error(method, CollectError::NoRoom));
+            return Err(self.convert_error(kind, CollectError::NoRoom));
         }
         Ok((request, admitted))
     }
 
-    fn convert_error(&self, method: Method<'_>, error: CollectError) -> Status {
-        let what = match method.waits_for_worker() {
+    fn convert_error(&self, kind: Kind, error: CollectError) -> Status {
+        let what = match kind.waits_for_worker() {
             true => "MiB of large queries and updates in progress (see --memory-mib)",
             false => "MiB of large requests in progress (see --memory-mib)",
         };
@@ -170,13 +170,11 @@ mod tests {
 
     const MIB: usize = 1 << 20;
 
-    async fn receive(room: &Room, name: &str, bytes: usize) -> Result<Option<Admitted>, Status> {
+    async fn receive(room: &Room, kind: Kind, bytes: usize) -> Result<Option<Admitted>, Status> {
         let framed = frame(vec![0; bytes].into()).into_body().collect().await;
-        let (method, body) = (Method::Temporal("", name), full(framed.unwrap().to_bytes()));
+        let body = full(framed.unwrap().to_bytes());
         let refusals = Counter::default();
-        let received = room
-            .receive(method, &HeaderMap::new(), body, &refusals)
-            .await;
+        let received = room.receive(kind, &HeaderMap::new(), body, &refusals).await;
         assert_eq!(refusals.get(), u64::from(received.is_err()));
         received.map(|(_, admitted)| admitted)
     }
@@ -186,16 +184,18 @@ mod tests {
         let room = Room::new(&Sizes::default());
         let mut admitted = Vec::new();
         for _ in 0..96 {
-            admitted.push(receive(&room, "Start", MIB).await.unwrap());
+            admitted.push(receive(&room, Kind::Write, MIB).await.unwrap());
         }
-        let refused = receive(&room, "Start", SMALL_BYTES + 1).await.unwrap_err();
+        let refused = receive(&room, Kind::Write, SMALL_BYTES + 1)
+            .await
+            .unwrap_err();
         assert_eq!(refused.code(), Code::ResourceExhausted);
         assert!(refused.message().contains("--memory-mib"), "{refused}");
-        receive(&room, "Start", SMALL_BYTES).await.unwrap();
-        receive(&room, "RespondSomething", 4 * MIB).await.unwrap();
-        receive(&room, "QueryWorkflow", MIB).await.unwrap();
+        receive(&room, Kind::Write, SMALL_BYTES).await.unwrap();
+        receive(&room, Kind::Report, 4 * MIB).await.unwrap();
+        receive(&room, Kind::Query, MIB).await.unwrap();
         admitted.pop();
-        receive(&room, "Start", MIB).await.unwrap();
+        receive(&room, Kind::Write, MIB).await.unwrap();
     }
 
     #[tokio::test(start_paused = true)]

@@ -100,6 +100,14 @@ async fn discard(mut body: Body, mut rest: usize) -> Result<Bytes, CollectError>
     Err(CollectError::NoRoom)
 }
 
+/// Reads what a refused caller sends at once, for the same reason. A stream would never end.
+pub(super) async fn refuse(body: Body, status: Status) -> Status {
+    const PATIENCE: std::time::Duration = std::time::Duration::from_millis(200);
+    let whole = discard(body, FRAME_HEADER + MESSAGE_BYTES_MAX);
+    tokio::time::timeout(PATIENCE, whole).await.ok();
+    status
+}
+
 /// Decompresses a request once, for all code that reads it. A request that cannot be decompressed
 /// stays as it is, and tonic reports the error.
 pub(super) fn unpack(headers: &HeaderMap, request: Bytes) -> Bytes {

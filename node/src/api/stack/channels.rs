@@ -8,11 +8,12 @@ use parking_lot::Mutex;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
+use steadfast_net::Dialer;
 use tonic::body::Body;
-use tonic::transport::{Channel, Endpoint};
+use tonic::transport::Channel;
 use tower::{Service, ServiceExt};
 
-/// Limit of a connection attempt. A node on the same network answers much faster.
+/// Limit of a connection attempt with its handshake. A node on the same network answers much faster.
 const CONNECT: Duration = Duration::from_millis(500);
 /// Interval between pings. A leader that disappears silently is noticed after two of them.
 const KEEP_ALIVE: Duration = Duration::from_secs(1);
@@ -35,7 +36,7 @@ pub(super) struct CallFailure {
 /// Connections to each address, by number. Waiting polls have connections of their own, so that they
 /// do not use up the streams of short calls. Another connection is opened when all are full.
 #[derive(Debug, Default)]
-pub(crate) struct Channels(Mutex<BTreeMap<(String, u8), Connection>>);
+pub(crate) struct Channels(Mutex<BTreeMap<(String, u8), Connection>>, Dialer);
 
 #[derive(Debug, Clone)]
 struct Connection {
@@ -52,6 +53,10 @@ impl Connection {
 }
 
 impl Channels {
+    pub(super) fn new(dialer: Dialer) -> Self {
+        Self(Mutex::default(), dialer)
+    }
+
     /// Sends a call and collects its whole answer.
     pub(super) async fn send(
         &self,
@@ -97,17 +102,16 @@ impl Channels {
         if connections.len() >= CONNECTIONS_MAX {
             connections.clear();
         }
-        let endpoint = Endpoint::from_shared(format!("http://{address}")).ok()?;
-        let channel = endpoint
+        let endpoint = Dialer::endpoint(address).ok()?;
+        let endpoint = endpoint
             .connect_timeout(CONNECT)
-            .tcp_nodelay(true)
             .http2_max_header_list_size(HEADER_BYTES_MAX)
             .http2_keep_alive_interval(KEEP_ALIVE)
             .keep_alive_timeout(KEEP_ALIVE)
             .keep_alive_while_idle(true)
             .initial_connection_window_size(Some(16 * 1024 * 1024))
-            .initial_stream_window_size(Some(1024 * 1024))
-            .connect_lazy();
+            .initial_stream_window_size(Some(1024 * 1024));
+        let channel = self.1.lazy_channel(&endpoint);
         let calls = Arc::new(());
         let connection = Connection { channel, calls };
         connections.insert(key, connection.clone());
@@ -301,7 +305,7 @@ mod tests {
                 Ok::<_, std::convert::Infallible>(Response::new(Body::empty()))
             }
         });
-        let incoming = steadfast_raft::transport::listener::Listener::from(listener).incoming();
+        let incoming = steadfast_net::Listener::from(listener).incoming();
         let leader = tonic::transport::Server::builder().max_connection_age(AGE);
         tokio::spawn(leader.serve_with_incoming(slow, incoming));
         let (channels, address) = (&Channels::default(), &address);

@@ -1,27 +1,26 @@
 //! Accepts the connections of a port, up to a limit. All ports of a node and of the proxy use this,
 //! so that connections cannot take the file descriptors that the storage needs.
 
+use crate::connection::Connection;
+use crate::handshake::Port;
+use crate::origin::{ConnectionId, Origin};
+use crate::tls::Tls;
 use futures::Stream;
+use parking_lot::Mutex;
 use std::convert::Infallible;
+use std::fmt::Display;
 use std::io;
 use std::net::SocketAddr;
-use std::pin::Pin;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::task::{Context, Poll, ready};
 use std::time::Duration;
-use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
-use tokio::net::{TcpListener, TcpStream};
-use tokio::time::{Instant, Sleep, sleep};
-use tonic::transport::server::Connected;
+use tokio::net::TcpListener;
+use tokio::time::{Instant, sleep};
 
 /// Pause after a failed accept. Without free descriptors, the next one would fail at once.
 const ACCEPT_PAUSE: Duration = Duration::from_millis(50);
 /// Limits the warnings of a port to one in this time.
 const WARNING_INTERVAL: Duration = Duration::from_secs(10);
-/// A connection ends when it receives nothing for a whole period of this length. A living gRPC
-/// client answers a ping each minute, but pings begin only after the client's first bytes.
-const SILENCE_PERIOD: Duration = Duration::from_secs(180);
 
 /// The limit and the counters of a port.
 #[derive(Debug, Default)]
@@ -32,6 +31,24 @@ pub struct PortCounts {
     /// Connections that were reset because of the limit.
     pub refused: AtomicU64,
     pub failed_accepts: AtomicU64,
+    pub failed_handshakes: AtomicU64,
+    port: u16,
+    warned_at: Mutex<Option<Instant>>,
+}
+
+impl PortCounts {
+    pub(crate) fn handshake_failed(&self, origin: &Origin, why: &dyn Display) {
+        self.failed_handshakes.fetch_add(1, Ordering::Relaxed);
+        self.warn(&format_args!("TLS with {} failed: {why}", origin.address));
+    }
+
+    fn warn(&self, reason: &dyn Display) {
+        let mut warned_at = self.warned_at.lock();
+        if warned_at.is_none_or(|at| at.elapsed() >= WARNING_INTERVAL) {
+            *warned_at = Some(Instant::now());
+            tracing::warn!(port = self.port, "a connection was not accepted: {reason}");
+        }
+    }
 }
 
 /// A port with a limit of connections.
@@ -39,7 +56,8 @@ pub struct PortCounts {
 pub struct Listener {
     socket: TcpListener,
     counts: Arc<PortCounts>,
-    warned_at: Option<Instant>,
+    /// `None` for a port that only passes bytes on.
+    role: Option<(Port, Option<Tls>)>,
     accepted: u64,
 }
 
@@ -54,14 +72,22 @@ impl Listener {
     pub fn new(socket: TcpListener, limit: u64) -> Listener {
         let counts = Arc::new(PortCounts {
             limit,
+            port: socket.local_addr().map_or(0, |address| address.port()),
             ..PortCounts::default()
         });
         Listener {
             socket,
             counts,
-            warned_at: None,
+            role: None,
             accepted: 0,
         }
+    }
+
+    /// Makes this a port of a node, with TLS if the node has certificates.
+    #[must_use]
+    pub fn serving(mut self, port: Port, tls: Option<Tls>) -> Listener {
+        self.role = Some((port, tls));
+        self
     }
 
     pub fn counts(&self) -> Arc<PortCounts> {
@@ -73,7 +99,7 @@ impl Listener {
     }
 
     /// Moves the port to the calling runtime.
-    pub(crate) fn on_this_runtime(mut self) -> io::Result<Listener> {
+    pub fn on_this_runtime(mut self) -> io::Result<Listener> {
         self.socket = TcpListener::from_std(self.socket.into_std()?)?;
         Ok(self)
     }
@@ -84,16 +110,18 @@ impl Listener {
             let accepted = self.socket.accept().await;
             let limit = self.counts.limit;
             match accepted {
-                Ok((stream, _)) if self.counts.open.load(Ordering::Relaxed) < limit => {
+                Ok((stream, address)) if self.counts.open.load(Ordering::Relaxed) < limit => {
                     self.accepted += 1;
-                    let id = ConnectionId(self.accepted);
-                    return Connection::new(stream, id, self.counts.clone());
+                    let (id, trust) = (ConnectionId(self.accepted), Arc::default());
+                    let origin = Origin { id, address, trust };
+                    let counts = self.counts.clone();
+                    return Connection::new(stream, origin, counts, self.role.as_ref());
                 }
                 Ok((stream, _)) => {
                     self.counts.refused.fetch_add(1, Ordering::Relaxed);
                     // On an error the connection ends in the ordinary way.
                     stream.set_zero_linger().ok();
-                    self.warn(&format!(
+                    self.counts.warn(&format!(
                         "the limit of {limit} connections is reached; raise the limit of open \
                          files (`ulimit -Hn`), or --max-connections of a proxy"
                     ));
@@ -102,7 +130,7 @@ impl Listener {
                 Err(error) if error.kind() == io::ErrorKind::ConnectionAborted => {}
                 Err(error) => {
                     self.counts.failed_accepts.fetch_add(1, Ordering::Relaxed);
-                    self.warn(&error.to_string());
+                    self.counts.warn(&error);
                     sleep(ACCEPT_PAUSE).await;
                 }
             }
@@ -115,122 +143,13 @@ impl Listener {
             Some((Ok(listener.accept().await), listener))
         })
     }
-
-    fn warn(&mut self, reason: &str) {
-        if self
-            .warned_at
-            .is_none_or(|at| at.elapsed() >= WARNING_INTERVAL)
-        {
-            self.warned_at = Some(Instant::now());
-            let port = self.address().map_or(0, |address| address.port());
-            tracing::warn!(port, "a connection was not accepted: {reason}");
-        }
-    }
-}
-
-/// Tells the connections of a port apart. Each gRPC request has it in its extensions.
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
-pub struct ConnectionId(pub u64);
-
-/// An accepted connection. It counts against the limit of its port until it is dropped.
-#[derive(Debug)]
-pub struct Connection {
-    stream: TcpStream,
-    id: ConnectionId,
-    counts: Arc<PortCounts>,
-    period: Pin<Box<Sleep>>,
-    /// Whether bytes have arrived in this period.
-    has_received: bool,
-}
-
-impl Connection {
-    fn new(stream: TcpStream, id: ConnectionId, counts: Arc<PortCounts>) -> Connection {
-        // Nagle's algorithm would let a second answer wait 40 ms. An error costs only that time.
-        stream.set_nodelay(true).ok();
-        counts.open.fetch_add(1, Ordering::Relaxed);
-        Connection {
-            stream,
-            id,
-            counts,
-            period: Box::pin(sleep(SILENCE_PERIOD)),
-            has_received: false,
-        }
-    }
-
-    pub fn stream(&self) -> &TcpStream {
-        &self.stream
-    }
-}
-
-impl Drop for Connection {
-    fn drop(&mut self) {
-        self.counts.open.fetch_sub(1, Ordering::Relaxed);
-    }
-}
-
-impl Connected for Connection {
-    type ConnectInfo = ConnectionId;
-
-    fn connect_info(&self) -> ConnectionId {
-        self.id
-    }
-}
-
-impl AsyncRead for Connection {
-    fn poll_read(
-        mut self: Pin<&mut Self>,
-        context: &mut Context<'_>,
-        buffer: &mut ReadBuf<'_>,
-    ) -> Poll<io::Result<()>> {
-        let read = Pin::new(&mut self.stream).poll_read(context, buffer);
-        if read.is_ready() {
-            self.has_received = true;
-            return read;
-        }
-        loop {
-            ready!(self.period.as_mut().poll(context));
-            if !std::mem::take(&mut self.has_received) {
-                return Poll::Ready(Err(io::ErrorKind::TimedOut.into()));
-            }
-            self.period.as_mut().reset(Instant::now() + SILENCE_PERIOD);
-        }
-    }
-}
-
-impl AsyncWrite for Connection {
-    fn poll_write(
-        mut self: Pin<&mut Self>,
-        context: &mut Context<'_>,
-        bytes: &[u8],
-    ) -> Poll<io::Result<usize>> {
-        Pin::new(&mut self.stream).poll_write(context, bytes)
-    }
-
-    fn poll_write_vectored(
-        mut self: Pin<&mut Self>,
-        context: &mut Context<'_>,
-        slices: &[io::IoSlice<'_>],
-    ) -> Poll<io::Result<usize>> {
-        Pin::new(&mut self.stream).poll_write_vectored(context, slices)
-    }
-
-    fn is_write_vectored(&self) -> bool {
-        self.stream.is_write_vectored()
-    }
-
-    fn poll_flush(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<io::Result<()>> {
-        Pin::new(&mut self.stream).poll_flush(context)
-    }
-
-    fn poll_shutdown(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<io::Result<()>> {
-        Pin::new(&mut self.stream).poll_shutdown(context)
-    }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
     use tokio::io::AsyncReadExt;
+    use tokio::net::TcpStream;
 
     async fn full_port() -> (Listener, TcpStream, Connection) {
         let mut listener = Listener::new(TcpListener::bind("127.0.0.1:0").await.unwrap(), 1);
@@ -241,7 +160,7 @@ mod tests {
 
     #[tokio::test]
     async fn accepted_connections_send_small_answers_at_once() {
-        assert!(full_port().await.2.stream().nodelay().unwrap());
+        assert!(full_port().await.2.socket().unwrap().nodelay().unwrap());
     }
 
     #[tokio::test]

@@ -1,0 +1,133 @@
+//! The start of an accepted connection: finds out whether it is plaintext, a client or a peer.
+
+use crate::dial::Stream;
+use crate::origin::{PeerCertificate, Refusal, Trust};
+use crate::pem::subject;
+use crate::tls::{ClientAuth, PEER_PROTOCOL, Plaintext, Tls};
+use std::io;
+use std::sync::Arc;
+use std::time::Duration;
+use tokio::net::TcpStream;
+use tokio::time::timeout;
+use tokio_rustls::LazyConfigAcceptor;
+use tokio_rustls::rustls::client::danger::HandshakeSignatureValid;
+use tokio_rustls::rustls::pki_types::{CertificateDer, UnixTime};
+use tokio_rustls::rustls::server::Acceptor;
+use tokio_rustls::rustls::server::danger::{ClientCertVerified, ClientCertVerifier};
+use tokio_rustls::rustls::{DigitallySignedStruct, DistinguishedName, Error, SignatureScheme};
+
+/// The first byte of each TLS connection. No request of HTTP begins with it.
+pub(crate) const TLS_HANDSHAKE: u8 = 0x16;
+/// A connection that takes longer only holds a place of its port.
+const HANDSHAKE_LIMIT: Duration = Duration::from_secs(10);
+pub(crate) const NO_TLS: &str = "a client tried TLS, but this port has no certificate; SDKs switch TLS on when they have an API key";
+
+/// Who uses a port.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Port {
+    /// Clients and peers: gRPC and HTTP.
+    Shared,
+    /// Only peers: Raft.
+    Peers,
+}
+
+pub(crate) async fn accept(socket: TcpStream, tls: Tls, port: Port) -> io::Result<(Stream, Trust)> {
+    timeout(HANDSHAKE_LIMIT, shake_hands(socket, &tls, port)).await?
+}
+
+async fn shake_hands(socket: TcpStream, tls: &Tls, port: Port) -> io::Result<(Stream, Trust)> {
+    let mut first = [0];
+    socket.peek(&mut first).await?;
+    if first != [TLS_HANDSHAKE] {
+        return Ok((Box::new(socket), trust_plaintext(tls, port)));
+    }
+    let start = LazyConfigAcceptor::new(Acceptor::default(), socket).await?;
+    let loaded = tls.loaded();
+    let offers = |mut protocols| Iterator::any(&mut protocols, |name| name == PEER_PROTOCOL);
+    if port == Port::Peers || start.client_hello().alpn().is_some_and(offers) {
+        let stream = start.into_stream(loaded.for_peers.clone()).await?;
+        let Some([own, ..]) = stream.get_ref().1.peer_certificates() else {
+            return Err(io::Error::other("the peer sent no certificate"));
+        };
+        let trust = Trust::Peer(PeerCertificate(own.clone()));
+        return Ok((Box::new(stream), trust));
+    }
+    let config = loaded.for_clients.clone();
+    let config = config.ok_or_else(|| io::Error::other(NO_TLS))?;
+    let stream = start.into_stream(config).await?;
+    let is_required = matches!(tls.files().client_auth, ClientAuth::Required(_));
+    let trust = match stream.get_ref().1.peer_certificates() {
+        Some([own, rest @ ..]) => {
+            let verifier = &loaded.client_verifier;
+            match verifier.verify_client_cert(own, rest, UnixTime::now()) {
+                Ok(_) => Trust::Client(Some(subject(own))),
+                Err(error) => Trust::Refused(Refusal::Certificate(error.to_string())),
+            }
+        }
+        Some([]) | None if is_required => Trust::Refused(Refusal::NoCertificate),
+        Some([]) | None => Trust::Client(None),
+    };
+    Ok((Box::new(stream), trust))
+}
+
+fn trust_plaintext(tls: &Tls, port: Port) -> Trust {
+    let files = tls.files();
+    match (files.plaintext, port) {
+        (Plaintext::All, _) => Trust::Unchecked,
+        (Plaintext::Clients, Port::Shared) => Trust::Client(None),
+        (Plaintext::Nobody, Port::Shared) if files.server.is_none() => Trust::Client(None),
+        (Plaintext::Nobody, _) | (Plaintext::Clients, Port::Peers) => {
+            Trust::Refused(Refusal::Plaintext)
+        }
+    }
+}
+
+/// Checks in the handshake only that a client has the key of its certificate. [`shake_hands`] checks
+/// the chain right after it, so that a refused client can be told why.
+#[derive(Debug)]
+pub(crate) struct CheckedLater(pub(crate) Arc<dyn ClientCertVerifier>);
+
+impl ClientCertVerifier for CheckedLater {
+    fn offer_client_auth(&self) -> bool {
+        self.0.offer_client_auth()
+    }
+
+    fn client_auth_mandatory(&self) -> bool {
+        false
+    }
+
+    fn root_hint_subjects(&self) -> &[DistinguishedName] {
+        self.0.root_hint_subjects()
+    }
+
+    fn verify_client_cert(
+        &self,
+        _: &CertificateDer<'_>,
+        _: &[CertificateDer<'_>],
+        _: UnixTime,
+    ) -> Result<ClientCertVerified, Error> {
+        Ok(ClientCertVerified::assertion())
+    }
+
+    fn verify_tls12_signature(
+        &self,
+        message: &[u8],
+        certificate: &CertificateDer<'_>,
+        signed: &DigitallySignedStruct,
+    ) -> Result<HandshakeSignatureValid, Error> {
+        self.0.verify_tls12_signature(message, certificate, signed)
+    }
+
+    fn verify_tls13_signature(
+        &self,
+        message: &[u8],
+        certificate: &CertificateDer<'_>,
+        signed: &DigitallySignedStruct,
+    ) -> Result<HandshakeSignatureValid, Error> {
+        self.0.verify_tls13_signature(message, certificate, signed)
+    }
+
+    fn supported_verify_schemes(&self) -> Vec<SignatureScheme> {
+        self.0.supported_verify_schemes()
+    }
+}

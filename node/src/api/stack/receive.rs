@@ -1,0 +1,48 @@
+//! The layer that takes the whole message within the node's memory, and reads its route.
+
+use super::body::message;
+use super::room::Room;
+use super::{Answer, Call, Next, Step};
+use crate::api::Api;
+use crate::api::call::FORWARDED_HEADER;
+use crate::api::route::Route;
+use crate::api::rpc::Kind;
+use crate::api::status::convert_unavailable;
+use crate::shard::Unavailable;
+use prost::Message;
+use std::sync::Arc;
+use steadfast_proto::internal::admin::v1::RevokeApiKeyRequest;
+
+pub(super) struct Receive(pub(super) Arc<Api>, pub(super) Arc<Room>);
+
+impl Step for Receive {
+    async fn run(&self, mut call: Call, mut next: impl Next) -> Answer {
+        let (Self(api, room), rpc) = (self, call.rpc);
+        if rpc.kind == Kind::Local {
+            call.facts.route.get_or_init(Route::default);
+            return next.call(call).await;
+        }
+        if call.parts.headers.contains_key(FORWARDED_HEADER) && !api.shard.is_leader() {
+            return Err(convert_unavailable(Unavailable::NotLeader));
+        }
+        let (body, refusals) = (
+            std::mem::take(&mut call.body),
+            &api.shard.telemetry().overloaded,
+        );
+        let received = room.receive(rpc.kind, &call.parts.headers, body, refusals);
+        let (request, _admitted) = received.await?;
+        // The body changes here, and the leader refuses a body of another length than announced.
+        call.parts.headers.remove(http::header::CONTENT_LENGTH);
+        let route = || Route::read(rpc.name, message(&request));
+        call.facts.route.get_or_init(route);
+        // The handler runs on the leader, but this node writes the audit line. Both requests begin
+        // with the key's id.
+        if matches!(rpc.name, "CreateApiKey" | "RevokeApiKey")
+            && let Ok(key) = RevokeApiKeyRequest::decode(message(&request))
+        {
+            call.facts.subject.get_or_init(|| key.id);
+        }
+        call.request = request;
+        next.call(call).await
+    }
+}

@@ -22,5 +22,6 @@ pub mod profile;
 pub mod program;
 pub mod simulation;
 pub mod stop;
+mod tls;
 pub mod torture;
 pub mod workload;

@@ -9,7 +9,6 @@ use std::task::{Context, Poll};
 use steadfast_proto::temporal::workflowservice::v1::ListWorkflowExecutionsRequest;
 use steadfast_proto::temporal::workflowservice::v1::workflow_service_client::WorkflowServiceClient;
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
-use tokio::net::TcpStream;
 use tokio::task::JoinHandle;
 use tokio::time::Instant;
 use tonic::transport::Endpoint;
@@ -149,7 +148,7 @@ async fn ask_only(address: String) {
     let connector = tower::service_fn(move |_| {
         let address = address.clone();
         async move {
-            let stream = TcpStream::connect(address).await?;
+            let stream = crate::tls::dialer().connect(&address).await?;
             let unread = Unread {
                 stream,
                 left: READS,
@@ -175,7 +174,7 @@ async fn ask_only(address: String) {
 
 /// A stream that stops reading after `left` bytes.
 struct Unread {
-    stream: TcpStream,
+    stream: steadfast_net::Stream,
     left: usize,
 }
 

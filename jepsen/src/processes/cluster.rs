@@ -10,7 +10,7 @@ use crate::workload::Channels;
 use std::net::Ipv4Addr;
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
-use steadfast::cli::http_get;
+use steadfast_net::http_get::HttpConnection;
 use steadfast_proto::internal::admin::v1 as admin;
 use steadfast_test_nodes::{Addresses, members};
 use tokio::time::{sleep, timeout};
@@ -74,6 +74,20 @@ fn addresses(hosts: u8, machine: &Machine) -> Result<Vec<Addresses>, TestMachine
 }
 
 impl Cluster {
+    /// As [`Cluster::start`], with TLS if it is wanted.
+    pub(super) async fn start_with(
+        plan: &Plan<'_>,
+        tls: bool,
+    ) -> Result<Cluster, TestMachineError> {
+        if tls {
+            let in_switch = (1..=plan.nodes + 1).map(|number| address(number).to_string());
+            let hosts: Vec<String> = in_switch.chain(["127.0.0.1".to_owned()]).collect();
+            let made = crate::tls::switch_on(plan.binary, &plan.logs.join("certs"), &hosts);
+            made.map_err(io("certificates"))?;
+        }
+        Self::start(plan).await
+    }
+
     /// Creates the hosts and starts the initial nodes.
     pub(super) async fn start(plan: &Plan<'_>) -> Result<Cluster, TestMachineError> {
         let mut hosts = Vec::new();
@@ -333,6 +347,9 @@ fn plug(seed: u64, hosts: &[Host]) -> Result<Switch, TestMachineError> {
 
 /// Returns whether `/health/ready` answers 200.
 async fn serves(http: &str) -> bool {
-    let answer = http_get::get(http, "/health/ready", Duration::from_secs(2)).await;
-    matches!(answer, Ok((200, _)))
+    let limit = Duration::from_secs(2);
+    let Ok(mut open) = HttpConnection::dial(&crate::tls::dialer(), http, limit).await else {
+        return false;
+    };
+    matches!(open.get("/health/ready", limit).await, Ok((200, _)))
 }

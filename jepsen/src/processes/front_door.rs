@@ -22,6 +22,7 @@ impl FrontDoor {
         let log = File::create(logs.join("proxy.log")).map_err(io("a log"))?;
         let mut command = Command::new(binary);
         let address = proxy(&mut command, nodes.iter().copied()).map_err(io("a free port"))?;
+        command.args(crate::tls::client_option());
         let command = write_into(&mut command, log).map_err(io("a log"))?;
         let process = Process::spawn("the proxy", command).map_err(io("steadfast proxy"))?;
         Ok(FrontDoor {

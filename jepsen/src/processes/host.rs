@@ -133,6 +133,7 @@ impl Host {
             &data_dir,
         )
         .args(["--test-engine-version", &self.engine_version.to_string()])
+        .args(crate::tls::node_option())
         .args(start.members);
         if super::sealed::inside().is_err() {
             // Without namespaces, the node must notice itself that this process has ended.

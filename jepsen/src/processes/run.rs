@@ -63,6 +63,8 @@ pub struct RunOptions {
     pub out: PathBuf,
     /// The path of the `steadfast` program.
     pub binary: PathBuf,
+    /// Whether nodes and clients use TLS.
+    pub tls: bool,
     /// The command that repeats this run.
     pub command: String,
 }
@@ -99,7 +101,7 @@ pub async fn run(options: &RunOptions) -> Result<bool, TestMachineError> {
         began,
         disk_bytes: IMAGE_BYTES,
     };
-    let mut cluster = Cluster::start(&plan).await?;
+    let mut cluster = Cluster::start_with(&plan, options.tls).await?;
     let mut result = wait_until_ready(&mut cluster).await;
     let until = Instant::now() + WARM_UP + options.lasts;
     let transport = Transport::Channels(cluster.channels.clone());

@@ -12,10 +12,11 @@ use parking_lot::{Mutex, MutexGuard};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
+use steadfast_net::Dialer;
 use steadfast_proto::internal::admin::v1 as admin;
 use steadfast_proto::internal::admin::v1::admin_service_client::AdminServiceClient;
 use tokio::time::{sleep, timeout};
-use tonic::transport::{Channel, Endpoint};
+use tonic::transport::Channel;
 
 /// The interval between polls.
 const EVERY: Duration = Duration::from_millis(200);
@@ -187,8 +188,8 @@ pub(super) fn own(answer: &admin::StatusResponse) -> Option<&admin::NodeStatus> 
 
 /// Connects to a node's admin service.
 pub(super) async fn connect(address: &str) -> Option<AdminServiceClient<Channel>> {
-    let endpoint = Endpoint::from_shared(format!("http://{address}")).ok()?;
-    let channel = endpoint.connect_timeout(ANSWERS).connect().await.ok()?;
+    let endpoint = Dialer::endpoint(address).ok()?.connect_timeout(ANSWERS);
+    let channel = crate::tls::dialer().channel(&endpoint).await.ok()?;
     Some(AdminServiceClient::new(channel).max_decoding_message_size(64 << 20))
 }
 

@@ -7,10 +7,11 @@ use std::sync::Arc;
 use std::time::Duration;
 use steadfast::api;
 use steadfast::shard::Shard;
+use steadfast_net::Dialer;
 use steadfast_proto::temporal::workflowservice::v1 as wire;
 use steadfast_proto::temporal::workflowservice::v1::workflow_service_client::WorkflowServiceClient;
 use steadfast_proto::temporal::workflowservice::v1::workflow_service_server::WorkflowService;
-use tonic::transport::{Channel, Endpoint};
+use tonic::transport::Channel;
 use tonic::{Request, Response, Status};
 
 /// The time limit for opening a connection.
@@ -66,13 +67,13 @@ impl Channels {
     pub(super) fn to(&self, address: &str) -> Option<Workflow> {
         let mut own = self.own.lock();
         if !own.contains_key(address) {
-            let endpoint = Endpoint::from_shared(format!("http://{address}")).ok()?;
-            let channel = endpoint
+            let endpoint = Dialer::endpoint(address).ok()?;
+            let endpoint = endpoint
                 .connect_timeout(CONNECT)
                 .http2_keep_alive_interval(ALIVE)
                 .keep_alive_timeout(ALIVE)
-                .keep_alive_while_idle(true)
-                .connect_lazy();
+                .keep_alive_while_idle(true);
+            let channel = crate::tls::dialer().lazy_channel(&endpoint);
             own.insert(address.to_owned(), channel);
         }
         let client = WorkflowServiceClient::new(own.get(address)?.clone());

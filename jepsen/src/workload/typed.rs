@@ -32,7 +32,8 @@ impl Connected {
     async fn new(caller: &Caller) -> Connected {
         loop {
             let addresses = caller.addresses();
-            if let Ok(client) = Client::connect(&addresses, NAMESPACE).await {
+            let options = crate::tls::sdk_options();
+            if let Ok(client) = Client::connect_with(&addresses, NAMESPACE, &options).await {
                 return Connected { client, addresses };
             }
             sleep(LOOK).await;

@@ -65,6 +65,7 @@ fn one(arguments: &Arguments, seed: u64, out: &Path) -> Result<Command, String> 
         .args(["--nemesis", &arguments.nemesis.join(",")])
         .args(["--time-limit", &seconds.to_string()])
         .args(["--seed", &seed.to_string()])
+        .args(arguments.tls.then_some("--tls"))
         .arg("--out")
         .arg(out);
     if let Some(binary) = &arguments.binary {

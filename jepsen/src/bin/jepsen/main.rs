@@ -57,6 +57,9 @@ struct Arguments {
     /// Test this program instead of the one that was built
     #[arg(long)]
     binary: Option<PathBuf>,
+    /// Use TLS between the nodes and for all clients
+    #[arg(long)]
+    tls: bool,
     /// List the faults, and why this machine cannot produce some
     #[arg(long)]
     list: bool,
@@ -90,6 +93,7 @@ fn perform(arguments: &Arguments) -> Result<bool, String> {
         lasts: lasts(arguments, TIME_LIMIT),
         seed,
         binary: binary(arguments.binary.as_ref())?,
+        tls: arguments.tls,
         command: command(arguments, seed),
         out,
     };
@@ -122,6 +126,9 @@ fn command(arguments: &Arguments, seed: u64) -> String {
     );
     if !arguments.require.is_empty() {
         command += &format!(" --require {}", arguments.require.join(","));
+    }
+    if arguments.tls {
+        command += " --tls";
     }
     if arguments.where_possible {
         command += " --where-possible";

@@ -32,8 +32,10 @@ impl Nemesis {
         let at = asked.or(places.first().copied()).unwrap_or_default();
         let address = self.cluster.hosts[at].addresses.grpc.clone();
         let to = backup.to_string_lossy();
-        tool(&[&binary, "backup", "--address", &address, "--out", &to])
-            .map_err(failed("backup"))?;
+        let tls = crate::tls::client_option();
+        let mut words = vec![&*binary, "backup", "--address", &address, "--out", &to];
+        words.extend(tls.as_deref());
+        tool(&words).map_err(failed("backup"))?;
         for at in places {
             self.destroy(at)?;
         }

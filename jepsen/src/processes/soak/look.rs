@@ -7,7 +7,7 @@ use std::fs;
 use std::os::unix::fs::MetadataExt;
 use std::path::Path;
 use std::time::Duration;
-use steadfast::cli::http_get;
+use steadfast_net::http_get;
 use steadfast_test_nodes::{cpu_ms, metric, rss_kib};
 
 const ANSWERS: Duration = Duration::from_secs(5);

@@ -1,0 +1,80 @@
+image:
+  # Build the image from deploy/container/Containerfile, and push it to your registry.
+  repository: steadfast
+  # The default is the chart's appVersion.
+  tag: ""
+  pullPolicy: IfNotPresent
+  pullSecrets: []
+
+# The nodes that begin the cluster: 1, 3 or 5. Never change it, nor the release's name or namespace.
+founders: 3
+# The pods have the node ids from firstId to firstId + replicas - 1.
+firstId: 1
+replicas: 3
+# The id of the member through which new pods join. 0 begins a cluster.
+joinMember: 0
+clusterDomain: cluster.local
+
+tls:
+  enabled: true
+  # Holds server.pem, server.key, ca.pem, peer.pem, peer.key and peer-ca.pem.
+  secret: steadfast-tls
+  # off, optional or required.
+  clientAuth: "off"
+  # With required: a secret of the type kubernetes.io/tls, for backups and the ServiceMonitor.
+  clientSecret: ""
+
+accessControl:
+  enabled: true
+  # Holds admin-key. Backups use it too.
+  secret: steadfast-admin
+
+# Temporal's dynamic configuration. Nodes read a change without a restart.
+dynamicConfig: {}
+#  limit.historyCount.error:
+#    - value: 100000
+
+# More variables of the nodes, in the form of a container's env, such as STEADFAST_JWT_KEYS.
+env: []
+
+memoryMib: 1024
+# Leave out a CPU limit: a throttled leader loses its leadership.
+resources:
+  requests:
+    cpu: "1"
+    memory: 1536Mi
+  limits:
+    memory: 2Gi
+
+storage:
+  size: 20Gi
+  # Block storage, not NFS. Empty selects the default class.
+  className: ""
+
+# Turn this off only on a test cluster with too few machines.
+oneNodePerMachine: true
+nodeSelector: {}
+tolerations: []
+priorityClassName: ""
+podAnnotations: {}
+
+service:
+  type: ClusterIP
+  annotations: {}
+
+serviceMonitor:
+  enabled: false
+  # Holds `key`: an API key with the role temporal-system:read.
+  secret: steadfast-metrics
+  interval: 15s
+  labels: {}
+
+backup:
+  enabled: false
+  schedule: "0 2 * * *"
+  keepLast: 7
+  keepDaily: 0
+  keepWeekly: 4
+  storage:
+    size: 100Gi
+    className: ""

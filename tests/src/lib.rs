@@ -13,6 +13,7 @@ pub mod golden;
 pub mod payments;
 pub mod program;
 pub mod sdk;
+pub mod sdk_settings;
 pub mod shop;
 pub mod skipped;
 

@@ -91,7 +91,7 @@ fn sled_lives_in_one_file() {
 #[test]
 fn only_what_plays_a_client_imports_the_sdk() {
     // Decisions 0006 and 0011.
-    let clients = ["node/src/cli/bench", "node/src/cli/demo", "node/tests"];
+    let clients = ["node/src/cli/", "node/tests"];
     assert_none("sdk", &lines_with("node", "steadfast_sdk", &clients));
     let demo = ["node/src/cli/demo"];
     assert_none(
@@ -480,13 +480,16 @@ fn every_rpc_is_listed_as_the_code_serves_it() {
     let mut count = 0;
     for (file, is_served) in [
         ("node/src/api/service.rs", true),
-        ("node/src/api/unimplemented.rs", false),
+        ("node/src/api/service.rs", false),
     ] {
         let (right, wrong) = match is_served {
             true => (&served, &not_served),
             false => (&not_served, &served),
         };
-        for line in read(file).lines() {
+        for line in read(file)
+            .lines()
+            .take_while(|line| !line.contains("ADMIN ="))
+        {
             let Some(name) = rpc_of(line, is_served) else {
                 continue;
             };
@@ -501,17 +504,12 @@ fn every_rpc_is_listed_as_the_code_serves_it() {
     assert_none("docs/api.md is wrong about", &found);
 }
 
-/// Returns the RPC of a line like `start(StartRequest) -> StartResponse = module::handler;`, or, for
-/// RPCs that are not implemented, `… -> StartResponse: "text"`.
+/// Returns the RPC of a row of the table. The handler of an RPC that is not served is a macro.
 fn rpc_of(line: &str, served: bool) -> Option<&str> {
     let (head, tail) = line.split_once("Request) -> ")?;
     let (snake, name) = head.trim().split_once('(')?;
     let is_row = snake.chars().all(|c| c.is_ascii_lowercase() || c == '_');
-    let right = if served {
-        tail.contains(" = ")
-    } else {
-        tail.contains(": \"")
-    };
+    let right = served != tail.contains("!(");
     (is_row && right).then_some(name)
 }
 

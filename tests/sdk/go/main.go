@@ -4,6 +4,8 @@
 // each workflow must end within a minute, and everything must have happened exactly once.
 //
 // Environment: ADDRESS, TASK_QUEUE. Prints READY, then DONE with counts or WRONG with reasons.
+//
+// With the argument `connect`, the program runs one workflow instead; see connect.go.
 package main
 
 import (
@@ -54,6 +56,10 @@ func (p *program) complain(format string, args ...any) {
 
 func main() {
 	logger := slog.New(slog.NewTextHandler(os.Stderr, &slog.HandlerOptions{Level: slog.LevelWarn}))
+	if len(os.Args) > 1 && os.Args[1] == "connect" {
+		connect(log.NewStructuredLogger(logger))
+		return
+	}
 	connection, err := client.Dial(client.Options{
 		HostPort: os.Getenv("ADDRESS"),
 		Logger:   log.NewStructuredLogger(logger),

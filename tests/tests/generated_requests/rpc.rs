@@ -36,7 +36,11 @@ pub(crate) static RPCS: LazyLock<BTreeMap<String, Rpc>> = LazyLock::new(|| {
         "temporal.api.operatorservice.v1.OperatorService",
     ] {
         for method in POOL.get_service_by_name(service).unwrap().methods() {
-            if handlers.contains(&format!("({}) ->", method.input().name())) {
+            let row = format!("({}) ->", method.input().name());
+            if handlers
+                .lines()
+                .any(|line| line.contains(&row) && !line.contains("!("))
+            {
                 let sites = Sites::of(&method.input());
                 rpcs.insert(method.name().to_owned(), Rpc { method, sites });
             }

@@ -41,6 +41,30 @@ async fn an_operator_founds_uses_changes_and_restores_a_cluster() -> Result<(), 
     Ok(())
 }
 
+#[test]
+fn an_operator_founds_a_secure_cluster_and_manages_its_keys() {
+    let terminal = Terminal::open();
+    for command in commands(Scene::Certificates) {
+        // All hosts are on loopback here.
+        let hosts = ["--host a", "--host b", "--host c"];
+        let on_loopback = |line: String, host| line.replace(host, &format!("{host}+127.0.0.1"));
+        terminal.run(&hosts.into_iter().fold(command, on_loopback));
+    }
+    let servers = commands(Scene::Secure);
+    let _nodes: Vec<_> = servers.iter().map(|line| terminal.start(line)).collect();
+    let settings = "STEADFAST_ADDRESS=a:7233 TEMPORAL_TLS_SERVER_CA_CERT_PATH=certs/ca.pem";
+    let admin = format!("{settings} TEMPORAL_API_KEY=$(cat certs/admin-key) steadfast");
+    terminal.run_until_done(&format!("{admin} cluster health --strict"));
+    let create = format!("{admin} key create --owner me --role shop:read --output json");
+    let key: serde_json::Value = serde_json::from_str(&terminal.run_until_done(&create)).unwrap();
+    for command in commands(Scene::Keys) {
+        let command = command.replace(" ID", &format!(" {}", key["id"]));
+        let (code, output) = terminal.answer(&format!("{settings} {command}"));
+        assert!(code == Some(1) && output.contains("no API key"), "{output}");
+        terminal.run(&command.replacen("steadfast", &admin, 1));
+    }
+}
+
 /// Starts nodes, and waits until the whole cluster is healthy.
 fn start(terminal: &Terminal, commands: &[String]) -> Vec<Process> {
     let mut nodes: Vec<_> = commands.iter().map(|line| terminal.start(line)).collect();

@@ -11,6 +11,9 @@ pub(crate) enum Scene {
     Python,
     Shop,
     Buy,
+    Certificates,
+    Secure,
+    Keys,
     Found,
     Proxy,
     Http,
@@ -36,6 +39,9 @@ const RUN: &[(&str, Scene)] = &[
     ("venv/bin/python", Scene::Python),
     ("node out/buy.js", Scene::Buy),
     ("node", Scene::Shop),
+    ("steadfast certs", Scene::Certificates),
+    ("steadfast server --tls-dir", Scene::Secure),
+    ("steadfast key", Scene::Keys),
     ("steadfast server --node-id 4", Scene::Join),
     ("steadfast server", Scene::Found),
     ("steadfast proxy", Scene::Proxy),
@@ -49,6 +55,8 @@ const RUN: &[(&str, Scene)] = &[
     ),
     ("steadfast cluster", Scene::Operate),
     ("steadfast backup", Scene::Operate),
+    ("steadfast verify-backup", Scene::Operate),
+    ("steadfast completions", Scene::Operate),
     ("steadfast bench", Scene::Operate),
     ("steadfast --version", Scene::Operate),
     ("ulimit", Scene::Operate),
@@ -61,13 +69,14 @@ const RUN: &[(&str, Scene)] = &[
 /// Names of commands that need arguments.
 const NAMED: &[&str] = &[
     "steadfast server",
+    "steadfast certs",
     "steadfast proxy",
     "steadfast inspect",
     "steadfast restore",
-    "steadfast cluster config set",
 ];
 
 const BUILDS: &str = "it builds Rust code for minutes";
+const DEPLOYS: &str = "it changes a machine; `cargo xtask check-deploy` checks its files";
 const INSTALLS: &str = "it downloads packages; the test uses those of `cargo xtask sdks`";
 
 /// The first words of commands that cannot run in a test, and the reasons.
@@ -86,6 +95,11 @@ const NOT_RUN: &[(&str, &str)] = &[
     ("npx tsc", "`cargo xtask sdks` has compiled the example"),
     ("docker build", "it needs Docker and the packages"),
     ("docker run", "it needs Docker and the image"),
+    ("docker compose", DEPLOYS),
+    ("dpkg", DEPLOYS),
+    ("install", DEPLOYS),
+    ("kubectl", DEPLOYS),
+    ("helm", DEPLOYS),
     (
         "systemctl enable --now steadfast",
         "it needs root, and changes the machine",

@@ -107,6 +107,8 @@ enum Command {
     CheckLicences,
     /// Check Python, TypeScript and the hosted workflows
     CheckScripts,
+    /// Check the files of `deploy/`, and run nodes as these files describe them
+    CheckDeploy(dist::check::CheckArgs),
 }
 
 fn main() -> ExitCode {
@@ -141,6 +143,7 @@ fn main() -> ExitCode {
         Command::Temporal => temporal::run(),
         Command::CheckLicences => licences::check(),
         Command::CheckScripts => scripts::check(),
+        Command::CheckDeploy(args) => dist::check::run(&args),
     };
     match result {
         Ok(()) => ExitCode::SUCCESS,

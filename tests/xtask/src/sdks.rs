@@ -29,6 +29,10 @@ pub(crate) fn temporal_server() -> Result<PathBuf, String> {
 /// Installs the SDKs that are missing, and builds the programs that use them.
 pub(crate) fn install() -> Result<(), String> {
     install_sdks()?;
+    build_java(
+        &root().join("tests/sdk/java"),
+        &target_dir().join("sdk/java"),
+    )?;
     // Below this folder, the example finds the installed packages. The lint checks its types.
     let typescript = target_dir().join("sdk/typescript");
     let order = typescript.join("order");
@@ -147,6 +151,40 @@ fn build_go(sources: &Path, folder: &Path, name: &str) -> Result<PathBuf, String
     build.args(["build", "-o"]).arg(&built);
     finish("go build", &mut build)?;
     Ok(built)
+}
+
+/// Builds the Java program in `folder`, with Maven's downloads below it. Builds nothing without a
+/// JDK or Maven; the tests then report a skip.
+fn build_java(sources: &Path, folder: &Path) -> Result<(), String> {
+    let texts = files(sources)?.into_iter().map(|file| read(&file));
+    let wanted = texts.collect::<Result<String, String>>()?;
+    let stamp = folder.join(STAMP);
+    if fs::read_to_string(&stamp).is_ok_and(|found| found == wanted) {
+        return Ok(());
+    }
+    // The stamp and the libraries of other versions must not stay. Both may be missing.
+    fs::remove_file(&stamp).ok();
+    fs::remove_dir_all(folder.join("target")).ok();
+    let works = |program: &str| {
+        let asked = Command::new(program).arg("-version").output();
+        asked.is_ok_and(|output| output.status.success())
+    };
+    if !(works("javac") && works("mvn")) {
+        say("the official Java SDK is left out: it needs a JDK and Maven");
+        return Ok(());
+    }
+    say("installing the official Java SDK ...");
+    copy_files(sources, folder)?;
+    let args = [
+        "--batch-mode",
+        "--quiet",
+        "--strict-checksums",
+        "-Dmaven.repo.local=repository",
+        "compiler:compile",
+        "dependency:copy-dependencies",
+    ];
+    run(folder, "mvn", args)?;
+    fs::write(&stamp, wanted).map_err(|error| fault(&stamp, &error))
 }
 
 fn run<I: AsRef<OsStr>>(

@@ -82,6 +82,8 @@ fn test_steps(quick: bool, long: bool, seed: u64) -> Result<Vec<Step>, String> {
         steps.push(program_step("demo", &demo, "demo"));
         let example = "cargo xtask example --no-build";
         steps.push(step("an example", &format!("{example} travel_saga")));
+        let deploy = "cargo xtask check-deploy --no-build";
+        steps.push(step("deployment files, dashboard and alerts", deploy));
         steps.extend(seeded_steps(long, seed));
         steps.extend(jepsen_steps());
         steps.push(lost_majority_step());
@@ -180,9 +182,11 @@ fn jepsen_steps() -> Vec<Step> {
     ];
     let run = |(name, faults): (&str, &str)| {
         let jepsen = format!("cargo xtask jepsen --no-build --where-possible --nemesis {faults}");
+        let tls = ["network", "members and files"].contains(&name);
+        let tls = if tls { " --tls" } else { "" };
         step(
             &format!("real faults: {name}"),
-            &format!("{jepsen} --require {faults} --time-limit 60 --seed 1"),
+            &format!("{jepsen}{tls} --require {faults} --time-limit 60 --seed 1"),
         )
     };
     let in_pairs = |(index, step): (usize, Step)| match index % 2 {

@@ -1,7 +1,7 @@
 //! Compares two programs: both clusters run at once, and take the same load in turns.
 
 use super::{Cluster, To, cluster};
-use crate::{say, target_dir};
+use crate::{document, say, target_dir};
 use serde_json::Value;
 use std::path::Path;
 use std::time::Duration;
@@ -25,19 +25,46 @@ pub(crate) fn run(other: &Path) -> Result<(), String> {
     cluster::build()?;
     let old = Cluster::of(other.to_owned(), target_dir().join("bench-other"))?;
     let old = old.driven_by(cluster::program());
-    let new = Cluster::start()?;
-    for cluster in [&old, &new] {
+    say(&compare(
+        [&old, &Cluster::start()?],
+        ["other", "this one"],
+        &LOADS,
+    )?);
+    Ok(())
+}
+
+/// Measures what TLS and API keys cost, and writes the table.
+pub(crate) fn security() -> Result<(), String> {
+    cluster::build()?;
+    let (plain, secured) = (Cluster::start()?, Cluster::secured()?);
+    let loads = [LOADS[0], LOADS[3], LOADS[4]];
+    let table = compare([&plain, &secured], ["plaintext", "TLS and a key"], &loads)?;
+    let text = format!("{}\n\n{table}", document::setting(&cluster::program()));
+    say(&text);
+    document::replace(super::DOCUMENT, "bench --security", &text)
+}
+
+/// Returns a table of the medians, and of the second cluster's share of the first.
+fn compare(
+    clusters: [&Cluster; 2],
+    names: [&str; 2],
+    loads: &[(u32, u32)],
+) -> Result<String, String> {
+    for cluster in clusters {
         turn(cluster, (16, 2_000))?;
     }
     std::thread::sleep(SETTLED_AFTER);
-    say("| in flight | other: per second, start ms, CPU ms | this one | speed | CPU |");
-    say("|---|---|---|---|---|");
-    for load in LOADS {
+    let [first, second] = names;
+    let mut table = format!(
+        "| in flight | {first}: per second, start ms, CPU ms | {second} | speed | CPU |\n\
+         |---|---|---|---|---|\n"
+    );
+    for &load in loads {
         let mut turns = [Vec::new(), Vec::new()];
         for number in 0..TURNS {
             // The first program of a pair has the quieter machine, so the order alternates.
             for index in [number % 2, (number + 1) % 2] {
-                turns[index].push(turn([&old, &new][index], load)?);
+                turns[index].push(turn(clusters[index], load)?);
             }
         }
         let [before, now] = turns.map(|turns| median(&turns));
@@ -52,11 +79,9 @@ pub(crate) fn run(other: &Path) -> Result<(), String> {
             now.cpu_ms / before.cpu_ms,
         );
         let (in_flight, before, now) = (load.0, words(before), words(now));
-        say(&format!(
-            "| {in_flight} | {before} | {now} | {speed:.2} | {cpu:.2} |"
-        ));
+        table += &format!("| {in_flight} | {before} | {now} | {speed:.2} | {cpu:.2} |\n");
     }
-    Ok(())
+    Ok(table)
 }
 
 fn turn(cluster: &Cluster, (in_flight, workflows): (u32, u32)) -> Result<Turn, String> {

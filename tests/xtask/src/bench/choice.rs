@@ -30,6 +30,9 @@ pub(crate) struct BenchArgs {
     /// Only compare the speed with that of another program, such as the one of the last release
     #[arg(long, value_name = "PROGRAM", conflicts_with_all = ["quick", "strace", "endurance", "failover", "sdk"])]
     against: Option<PathBuf>,
+    /// Only compare a cluster with TLS and API keys with one without
+    #[arg(long, conflicts_with_all = ["quick", "strace", "endurance", "failover", "sdk", "against"])]
+    security: bool,
     #[command(flatten)]
     growth: growth::GrowthArgs,
     /// Number of nodes for --growth (3) or --lists (1)
@@ -58,6 +61,7 @@ pub(crate) fn run(args: &BenchArgs) -> Result<(), String> {
         _ if args.lists => lists::run(nodes(1), args.workflows, args.keep.as_deref()),
         _ if args.schedules => schedules::run(),
         _ if args.sdk => sdk::run(),
+        _ if args.security => against::security(),
         Some(other) => against::run(other),
         None => super::run_rows(args.quick),
     }

@@ -42,6 +42,8 @@ pub(crate) struct Cluster {
     dir: PathBuf,
     dev: Process,
     file: Value,
+    /// More options for each command.
+    client_options: Vec<String>,
     /// Whether the data stays after the cluster has stopped.
     is_kept: bool,
 }
@@ -99,8 +101,32 @@ impl Cluster {
             dir,
             dev,
             file,
+            client_options: Vec::new(),
             is_kept,
         })
+    }
+
+    /// Starts a cluster with TLS and access control. Its commands use a key of the replicated state.
+    pub(super) fn secured() -> Result<Cluster, String> {
+        let dir = target_dir().join("bench-secured");
+        let mut cluster = Self::with_options(program(), dir.clone(), &["--access-control"])?;
+        let file = |option: &str, name: &str| format!("{option}={}", dir.join(name).display());
+        let ca = file("--tls-ca-path", "certs/ca.pem");
+        cluster.client_options = vec![ca.clone(), file("--api-key-file", "certs/admin-key")];
+        let address = format!("--address={}", cluster.address(To::Proxy)?);
+        let roles = "--role=default:write,temporal-system:read";
+        let made = cluster.output(&[
+            "key",
+            "create",
+            "--owner=bench",
+            roles,
+            "--output=json",
+            &address,
+        ])?;
+        let key = made["key"].as_str().unwrap_or_default();
+        std::fs::write(dir.join("key"), key).map_err(|error| error.to_string())?;
+        cluster.client_options = vec![ca, file("--api-key-file", "key")];
+        Ok(cluster)
     }
 
     /// Measures this cluster with the commands of another program.
@@ -126,6 +152,7 @@ impl Cluster {
     pub(super) fn output(&self, args: &[&str]) -> Result<Value, String> {
         let output = Command::new(&self.program)
             .args(args)
+            .args(&self.client_options)
             .stderr(Stdio::inherit())
             .output()
             .map_err(|error| error.to_string())?;

@@ -1,6 +1,8 @@
 use super::*;
 use crate::jepsen::SKIPPED;
 
+const UNIT: &str = include_str!("../../../../deploy/systemd/steadfast.service");
+
 /// Returns the lines of a section in a unit or a manifest.
 fn section<'text>(text: &'text str, heading: &str) -> Vec<&'text str> {
     let lines = text.lines().skip_while(|line| *line != heading).skip(1);
@@ -19,6 +21,31 @@ fn the_unit_allows_many_connections() {
     assert!(section(UNIT, "[Service]").contains(&"LimitNOFILE=524288"));
 }
 
+#[test]
+fn the_package_neither_enables_nor_starts_a_unit() {
+    let script = include_str!("../../../../deploy/debian/postinst");
+    let calls = |line: &&str| line.contains("systemctl") || line.contains("invoke");
+    let calls: Vec<&str> = script.lines().filter(calls).map(str::trim).collect();
+    assert_eq!(calls, ["systemctl daemon-reload || true"]);
+}
+
+#[test]
+fn the_chart_has_the_version_of_the_program() {
+    let chart = include_str!("../../../../deploy/helm/steadfast/Chart.yaml");
+    let version = env!("CARGO_PKG_VERSION");
+    let lines = format!("version: {version}\nappVersion: \"{version}\"");
+    assert!(chart.contains(&lines), "Chart.yaml needs\n{lines}");
+}
+
+#[test]
+fn the_notices_cover_the_program_and_no_tool_of_tests() {
+    let notices = notices::collect().expect("the notices");
+    for part in ["\nopenraft 0.", "Temporal Technologies", "Daan Leijen"] {
+        assert!(notices.contains(part), "{part}");
+    }
+    assert!(!notices.contains("\nexpect-test "));
+}
+
 /// `dist` inherits the exceptions of `release`.
 #[test]
 fn each_package_that_handles_requests_is_optimised() {
@@ -29,6 +56,16 @@ fn each_package_that_handles_requests_is_optimised() {
         "regex-syntax",
         "toml",
         "tonic-reflection",
+        "asn1-rs",
+        "clap_complete",
+        "der-parser",
+        "granit-parser",
+        "procfs",
+        "procfs-core",
+        "rcgen",
+        "serde-saphyr",
+        "time",
+        "x509-parser",
         "steadfast-examples",
     ];
     let manifest = include_str!("../../../../Cargo.toml");

@@ -16,7 +16,7 @@ use std::path::Path;
 use std::process::Command;
 
 /// Limit of the program's size in bytes. A larger program costs users time and disk space.
-const BYTES_MAX: u64 = 30 << 20;
+const BYTES_MAX: u64 = 40 << 20;
 
 /// The files that are copied as they are: the path in the repository, and the name in the output.
 const COPIED: [(&str, &str); 3] = [

@@ -157,6 +157,13 @@ fn internal(services: bool) -> Result<(), Box<dyn Error>> {
     });
     files.sort();
     let set = protox::compile(&files, ["internal"])?;
+    let mut admin = set.clone();
+    admin.file.retain(|file| file.name() == "admin.proto");
+    for file in &mut admin.file {
+        file.source_code_info = None;
+    }
+    let out = PathBuf::from(env::var("OUT_DIR")?);
+    fs::write(out.join("admin.binpb"), admin.encode_to_vec())?;
     configure(services)
         .include_file("internal.rs")
         .compile_fds_with_config(set, config())?;

@@ -40,7 +40,10 @@ pub mod services;
 
 /// The encoded `FileDescriptorSet` of Temporal's API.
 pub const TEMPORAL_DESCRIPTORS: &[u8] = include_bytes!("../temporal.binpb");
+/// The encoded `FileDescriptorSet` of our AdminService.
+pub const ADMIN_DESCRIPTORS: &[u8] = include_bytes!(concat!(env!("OUT_DIR"), "/admin.binpb"));
 
 pub use generated::google;
 pub use generated::temporal::api as temporal;
 pub use ours::steadfast as internal;
+pub use ours::temporal::api::testservice::v1 as test_service;

@@ -360,6 +360,7 @@ impl Exchanger {
             leads: leads_a_majority(raft, self.shared.timing),
             joins: self.joins(),
             boot: self.shared.status.boot(),
+            report: Bytes::new(),
         })
     }
 

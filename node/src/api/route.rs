@@ -1,19 +1,21 @@
 //! Reads the namespace, the id and the worker of a call from the bytes of its request, without
 //! decoding the whole message.
 //!
-//! Temporal's descriptors tell where the fields are, so a new RPC needs no change here.
+//! The descriptors tell where the fields are, so a new RPC needs no change here.
 
 use super::token::{self, AnyTask};
+use bytes::Buf;
 use prost::Message;
 use prost_types::{DescriptorProto, FileDescriptorSet};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::LazyLock;
 use steadfast_engine::fields::next_field;
 use steadfast_engine::id::NamespaceNumber;
+use steadfast_proto::{ADMIN_DESCRIPTORS, TEMPORAL_DESCRIPTORS};
 
 /// The fields that may hold the id. The first one that is set counts, because an activity of a
 /// workflow belongs to the workflow.
-const IDS: [&[&str]; 9] = [
+const IDS: [&[&str]; 10] = [
     &["workflow_id"],
     &["execution", "workflow_id"],
     &["workflow_execution", "workflow_id"],
@@ -23,6 +25,7 @@ const IDS: [&[&str]; 9] = [
     &["schedule_id"],
     &["operation_id"],
     &["job_id"],
+    &["id"],
 ];
 
 /// The fields that name a namespace in which a request causes a change, besides its own.
@@ -50,7 +53,9 @@ const OTHER_NAMESPACES_MAX: usize = 100;
 
 /// The fields of each method's request.
 static FIELDS: LazyLock<BTreeMap<String, Fields>> = LazyLock::new(|| {
-    let set = FileDescriptorSet::decode(steadfast_proto::TEMPORAL_DESCRIPTORS).unwrap_or_default();
+    // Protobuf reads two sets in a row as one set.
+    let both = TEMPORAL_DESCRIPTORS.chain(ADMIN_DESCRIPTORS);
+    let set = FileDescriptorSet::decode(both).unwrap_or_default();
     let types = types(&set);
     let services = set.file.iter().flat_map(|file| &file.service);
     services
@@ -101,14 +106,14 @@ impl Fields {
 #[derive(Debug, Default, PartialEq, Eq)]
 pub(crate) struct Route {
     pub(crate) namespace: String,
-    /// The id of the workflow, activity, schedule, Nexus operation or batch job.
+    /// The id of the workflow, activity, schedule, Nexus operation, batch job or API key.
     pub(crate) id: String,
     /// The instance key of a worker.
     pub(crate) worker: String,
 }
 
 impl Route {
-    /// Reads the request of one of Temporal's methods.
+    /// Reads the request of a method of Temporal or of the AdminService.
     pub(crate) fn read(method: &str, request: &[u8]) -> Self {
         let Some(fields) = FIELDS.get(method) else {
             return Self::default();
@@ -241,14 +246,16 @@ fn path(types: &Types<'_>, request: &str, names: &[&str]) -> Option<Path> {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::api::service::ADMIN;
     use steadfast_engine::id::{ExecutionKind, RunRef, TaskKind};
     use steadfast_engine::mutation::TaskToken;
+    use steadfast_proto::internal::admin::v1 as admin;
     use steadfast_proto::temporal::common::v1::WorkflowExecution;
     use steadfast_proto::temporal::update::v1::UpdateRef;
     use steadfast_proto::temporal::workflowservice::v1 as wire;
     use wire::execute_multi_operation_request::{Operation, operation};
 
-    /// Methods whose requests name no namespace.
+    /// Temporal's methods whose requests name no namespace.
     const WITHOUT_NAMESPACE: [&str; 12] = [
         "AddOrUpdateRemoteCluster",
         "CreateNexusEndpoint",
@@ -280,9 +287,21 @@ mod tests {
     fn the_namespace_of_every_method_is_known() {
         let without = FIELDS
             .iter()
+            .filter(|(method, _)| ADMIN.iter().all(|rpc| rpc.name != *method))
             .filter(|(_, fields)| fields.namespace.is_empty());
         let without: Vec<&str> = without.map(|(method, _)| method.as_str()).collect();
         assert_eq!(without, WITHOUT_NAMESPACE);
+    }
+
+    #[test]
+    fn the_calls_of_operators_have_routes() {
+        let list = admin::ListTaskQueuesRequest {
+            namespace: "n".to_owned(),
+            ..Default::default()
+        };
+        assert_eq!(read("ListTaskQueues", &list).0, "n");
+        let revoke = admin::RevokeApiKeyRequest { id: "k".to_owned() };
+        assert_eq!(read("RevokeApiKey", &revoke).1, "k");
     }
 
     #[test]

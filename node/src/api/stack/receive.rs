@@ -9,9 +9,7 @@ use crate::api::route::Route;
 use crate::api::rpc::Kind;
 use crate::api::status::convert_unavailable;
 use crate::shard::Unavailable;
-use prost::Message;
 use std::sync::Arc;
-use steadfast_proto::internal::admin::v1::RevokeApiKeyRequest;
 
 pub(super) struct Receive(pub(super) Arc<Api>, pub(super) Arc<Room>);
 
@@ -35,13 +33,6 @@ impl Step for Receive {
         call.parts.headers.remove(http::header::CONTENT_LENGTH);
         let route = || Route::read(rpc.name, message(&request));
         call.facts.route.get_or_init(route);
-        // The handler runs on the leader, but this node writes the audit line. Both requests begin
-        // with the key's id.
-        if matches!(rpc.name, "CreateApiKey" | "RevokeApiKey")
-            && let Ok(key) = RevokeApiKeyRequest::decode(message(&request))
-        {
-            call.facts.subject.get_or_init(|| key.id);
-        }
         call.request = request;
         next.call(call).await
     }

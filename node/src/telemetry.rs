@@ -3,20 +3,38 @@
 mod calls;
 mod catalog;
 mod labels;
+mod latencies;
 mod page;
 mod work;
 
 pub(crate) use calls::{Answered, OTHER_METHOD};
 pub(crate) use labels::LABELS_MAX;
+pub(crate) use latencies::Latencies;
 pub use page::Page;
 pub(crate) use work::task_type;
 
+use prometheus::core::Collector;
+use prometheus::process_collector::ProcessCollector;
 use prometheus::{Histogram, IntCounterVec, IntGaugeVec};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 use steadfast_engine::Mutation;
 use steadfast_raft::Watchdog;
+
+/// Returns the memory of this process as `/metrics` shows it, or 0. Reads files of `/proc`.
+#[expect(
+    clippy::cast_possible_truncation,
+    clippy::cast_sign_loss,
+    reason = "the gauge holds a number of bytes"
+)]
+pub(crate) fn resident_memory_bytes() -> u64 {
+    let families = ProcessCollector::for_self().collect();
+    let mut all = families.iter();
+    let memory = all.find(|family| family.name() == "process_resident_memory_bytes");
+    let memory = memory.and_then(|family| family.get_metric().first());
+    memory.map_or(0, |memory| memory.get_gauge().get_value() as u64)
+}
 
 /// A number that only grows.
 #[derive(Debug, Default)]

@@ -61,6 +61,12 @@ pub trait StatusExchange: Send + Sync + Debug + 'static {
     fn cluster_id(&self) -> String {
         String::new()
     }
+    /// Returns what operators see of this node. Peers ignore a report of more than 64 KiB.
+    fn report(&self) -> Bytes {
+        Bytes::new()
+    }
+    /// Receives a peer's report. Older programs send none.
+    fn reported(&self, _from: NodeId, _report: Bytes) {}
 }
 
 /// A status exchange that sends an empty status and ignores the peers' statuses.
@@ -360,7 +366,7 @@ impl Exchanger {
             leads: leads_a_majority(raft, self.shared.timing),
             joins: self.joins(),
             boot: self.shared.status.boot(),
-            report: Bytes::new(),
+            report: self.shared.status.report(),
         })
     }
 
@@ -395,6 +401,9 @@ impl Exchanger {
         if exchange.status.len() <= MAX_STATUS_BYTES {
             let status = exchange.status.clone();
             self.shared.status.received(from, status, fresh);
+        }
+        if (1..=MAX_STATUS_BYTES).contains(&exchange.report.len()) {
+            self.shared.status.reported(from, exchange.report.clone());
         }
     }
 

@@ -123,6 +123,13 @@ impl std::ops::Deref for AdminApi {
     }
 }
 
+pub(super) async fn overview(
+    api: &AdminApi,
+    _: Request<wire::OverviewRequest>,
+) -> Result<wire::OverviewResponse, Status> {
+    Ok(api.shard.overview())
+}
+
 pub(super) async fn status(
     api: &AdminApi,
     _: Request<wire::StatusRequest>,

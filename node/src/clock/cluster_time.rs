@@ -137,6 +137,14 @@ impl ClusterTime {
         Timestamp(stamp.saturating_add(nanos(mono.saturating_sub(at))))
     }
 
+    /// Returns the time of the majority's clocks, or of this node's clock while it hears no majority.
+    /// Cluster time follows it. Unlike [`ClusterTime::estimate_now`], it is also right on a node that
+    /// has applied only old entries since its start.
+    pub(crate) fn agreed_now(&self) -> Timestamp {
+        let (mono, wall) = (self.clock.monotonic(), self.clock.wall().0);
+        Timestamp(reference(&self.state(), self.node_id, wall, mono).unwrap_or(wall))
+    }
+
     /// Returns whether a voter's wall clock differs from the reference by more than five seconds. Returns false
     /// when this is unknown, because a node is new here or sent nothing for ten seconds.
     #[must_use]

@@ -3,12 +3,14 @@
 use super::Core;
 use super::delivery::REPORTED_RETURNS_MAX;
 use bytes::Bytes;
+use prost::Message;
 use serde::{Deserialize, Serialize};
 use std::fmt;
 use std::sync::{Arc, Weak};
 use steadfast_engine::mutation::TaskToken;
 use steadfast_engine::read::namespace;
 use steadfast_engine::{Mutation, Timestamp};
+use steadfast_proto::internal::admin::v1::MemberReport;
 use steadfast_raft::StatusExchange;
 use steadfast_storage::codec;
 
@@ -80,6 +82,17 @@ impl StatusExchange for Exchange {
         };
         let meta = namespace::meta(&core.view());
         meta.map(|meta| meta.cluster_id).unwrap_or_default()
+    }
+
+    fn report(&self) -> Bytes {
+        let report = self.0.upgrade().map(|core| core.report().encode_to_vec());
+        report.unwrap_or_default().into()
+    }
+
+    fn reported(&self, from: u64, report: Bytes) {
+        if let (Some(core), Ok(report)) = (self.0.upgrade(), MemberReport::decode(report)) {
+            core.record_report(from, report);
+        }
     }
 
     fn boot(&self) -> u64 {

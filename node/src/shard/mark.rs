@@ -117,7 +117,9 @@ fn keeps_log(core: &Core) -> bool {
 pub(super) async fn watch_disk(core: &Core) {
     loop {
         let mut low = false;
-        match core.store.space() {
+        let room = core.store.space();
+        core.measure(room.as_ref().ok().map(|room| room.space));
+        match room {
             Ok(room) => {
                 low = room.low;
                 let was_low = core.disk_low.swap(low, Ordering::Relaxed);

@@ -117,17 +117,18 @@ fn render_node(core: &Core, page: &mut Page) {
     }
 }
 
-/// Counts the leaders that this node sees. Runs on every node.
+/// Counts and records the leaders that this node sees. Runs on every node.
 pub(super) async fn count_leaders(core: &Core) {
     let Some(raft) = core.raft() else { return };
     let (mut leadership, mut counted) = (raft.leadership(), 0);
     let is_new = |now: &Leadership, counted| now.leader.is_some() && now.term > counted;
-    while let Ok(term) = leadership
+    while let Ok((leader, term)) = leadership
         .wait_for(|now| is_new(now, counted))
         .await
-        .map(|now| now.term)
+        .map(|now| (now.leader.as_ref().map_or(0, |it| it.id), now.term))
     {
         counted = term;
+        core.record_leader(leader, term);
         core.telemetry.leader_changes.add(1);
     }
 }

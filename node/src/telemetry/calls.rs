@@ -1,8 +1,8 @@
 //! The metrics of clients' calls, under our names and under Temporal's.
 
-use super::Page;
 use super::catalog::{counters, gauges, histograms};
 use super::labels::Admitted;
+use super::{Latencies, Page};
 use prometheus::{HistogramVec, IntCounterVec, IntGaugeVec};
 use std::time::Duration;
 use tonic::Code;
@@ -95,6 +95,11 @@ impl Calls {
         let error_type = format!("serviceerror_{:?}", call.code).replace("Cancelled", "Canceled");
         let labels = [labels[0], operation, FRONTEND, &error_type];
         self.errors_with_type.with_label_values(&labels).inc();
+    }
+
+    /// Returns the durations of all calls so far, except those that wait.
+    pub(crate) fn latencies(&self) -> Latencies {
+        Latencies::of(&self.durations)
     }
 
     pub(super) fn rpc(&self, method: &str, code: i32, took: Duration) {

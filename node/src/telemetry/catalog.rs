@@ -4,7 +4,7 @@ use prometheus::{Histogram, HistogramOpts, HistogramVec, IntCounterVec, IntGauge
 
 pub(super) const VALID: &str = "the catalog has valid names";
 /// The upper bounds of the buckets of a duration, in seconds.
-const BUCKETS: [f64; 12] = [
+pub(super) const BUCKETS: [f64; 12] = [
     0.001, 0.0025, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1.0, 2.5, 10.0,
 ];
 /// Polls and tasks wait longer.

@@ -11,9 +11,11 @@ mod fairness;
 mod key_limits;
 mod limiter;
 mod line;
+mod pollers;
 mod rates;
 
 pub(crate) use fairness::FairnessSettings;
+pub(crate) use pollers::RecentPollers;
 pub(crate) use rates::TaskRates;
 
 pub(crate) use limiter::Limiter;
@@ -147,6 +149,7 @@ impl Matching {
             ));
         }
         line.limit_rate(limit);
+        line.is_sticky = poll.sticky;
         line.see(&poll.identity, &poll.worker, seen);
         let (answer, answered) = oneshot::channel();
         let waiter = Waiter {

@@ -5,7 +5,7 @@ use super::status::{convert_fault, not_found};
 use bytes::Bytes;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
-use steadfast_engine::id::NamespaceNumber;
+use steadfast_engine::id::{NamespaceNumber, TaskKind};
 use steadfast_engine::mutation::TaskToken;
 use steadfast_engine::read::namespace;
 use steadfast_engine::{Fault, Tables};
@@ -18,6 +18,7 @@ const HISTORY: u8 = 0x31;
 const LIST: u8 = 0x41;
 const NAMESPACES: u8 = 0x51;
 const ACTIVITY: u8 = 0x61;
+const TASK_QUEUES: u8 = 0x71;
 /// Limit of a token in bytes. It holds an id of at most 60,000 bytes (`limit.maxIDLength`), a run id
 /// and a few numbers.
 const BYTES_MAX: u64 = 64 * 1024;
@@ -51,6 +52,15 @@ pub(crate) struct HistoryToken {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct ListToken {
     pub(crate) after: Bytes,
+}
+
+/// Where the next page of task queues begins: after this queue.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct TaskQueuesToken {
+    /// Whether the list has reached the queues with pollers.
+    pub(crate) is_second_part: bool,
+    pub(crate) kind: TaskKind,
+    pub(crate) name: String,
 }
 
 /// The state of a standalone activity that a caller has seen.
@@ -106,6 +116,11 @@ pub(crate) fn list(token: &ListToken) -> Bytes {
 /// Encodes a page token of ListNamespaces: the last namespace of the page.
 pub(crate) fn namespaces(last: NamespaceNumber) -> Bytes {
     encode(NAMESPACES, &last)
+}
+
+/// Encodes a page token of ListTaskQueues.
+pub(crate) fn task_queues(token: &TaskQueuesToken) -> Bytes {
+    encode(TASK_QUEUES, token)
 }
 
 /// Encodes a long-poll token of DescribeActivityExecution.
@@ -164,6 +179,15 @@ pub(crate) fn read_namespaces(bytes: &[u8]) -> Result<Option<NamespaceNumber>, S
     read_page(NAMESPACES, bytes)
 }
 
+/// Decodes a page token of ListTaskQueues.
+pub(crate) fn read_task_queues(bytes: &[u8]) -> Result<Option<TaskQueuesToken>, Status> {
+    // The name must fit into a key of the state.
+    if bytes.len() as u64 >= BYTES_MAX {
+        return Err(bad_page_token());
+    }
+    read_page(TASK_QUEUES, bytes)
+}
+
 fn read_page<T: DeserializeOwned>(kind: u8, bytes: &[u8]) -> Result<Option<T>, Status> {
     if bytes.is_empty() {
         return Ok(None);
@@ -206,7 +230,7 @@ fn decode<T: DeserializeOwned>(kind: u8, bytes: &[u8]) -> Option<T> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use steadfast_engine::id::{RunRef, TaskKind};
+    use steadfast_engine::id::RunRef;
 
     #[test]
     fn tokens_come_back_and_garbage_is_refused() {

@@ -5,7 +5,7 @@ use super::limiter::Limiter;
 use super::rates::{Rates, WINDOW};
 use crate::queries::QueryTask;
 use crate::shard::Polled;
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::time::Duration;
 use steadfast_engine::Timestamp;
 use steadfast_engine::id::{PollId, WorkerVersion};
@@ -42,6 +42,8 @@ pub(super) struct Line {
     pub(super) known_empty: bool,
     /// Whether a scan of the backlog was requested and has not begun.
     pub(super) look_asked: bool,
+    /// Whether the last poll has named the queue as sticky.
+    pub(super) is_sticky: bool,
     pub(super) rates: Rates,
     limiter: Option<Limiter>,
     last_poll: Option<Instant>,
@@ -134,6 +136,18 @@ impl Line {
 
     pub(super) fn polled_within(&self, within: Duration) -> bool {
         !self.waiting.is_empty() || self.last_poll.is_some_and(|at| at.elapsed() < within)
+    }
+
+    /// Returns the time since the last poll of each recent poller; zero while a poll waits.
+    pub(super) fn poll_ages(&self) -> Vec<(Duration, &str)> {
+        let now = Instant::now();
+        let waiting: BTreeSet<&str> = self.waiting.iter().map(|it| &*it.identity).collect();
+        let ages = self.pollers.iter().map(|(identity, (at, ..))| {
+            let waits = waiting.contains(identity.as_str());
+            let age = if waits { Duration::ZERO } else { now - *at };
+            (age, identity.as_str())
+        });
+        ages.filter(|(age, _)| *age < POLLER_RETENTION).collect()
     }
 
     pub(super) fn pollers(&self) -> Vec<SeenPoller> {

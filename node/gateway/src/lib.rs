@@ -12,6 +12,8 @@ mod routes;
 mod schema;
 mod serve;
 mod status;
+#[cfg(test)]
+mod tests;
 mod to_json;
 
 pub use client::{Client, Stack};

@@ -122,7 +122,5 @@ fn respond(code: StatusCode, json: Bytes) -> Response {
         (header::X_CONTENT_TYPE_OPTIONS, "nosniff"),
         (header::CACHE_CONTROL, "no-store"),
     ];
-    let challenge = [(header::WWW_AUTHENTICATE, "Bearer")];
-    let challenge = (code == StatusCode::UNAUTHORIZED).then_some(challenge);
-    (code, headers, challenge, json).into_response()
+    (code, headers, json).into_response()
 }

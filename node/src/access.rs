@@ -25,6 +25,10 @@ pub struct Security {
     /// `None` lets every caller do everything.
     pub access: Option<Arc<Access>>,
     pub audit: Option<Audit>,
+    /// More names under which the web page and the HTTP API answer.
+    pub http_allowed_hosts: Vec<String>,
+    /// Switches the web page and the HTTP API off.
+    pub http_monitoring_only: bool,
 }
 
 impl Security {

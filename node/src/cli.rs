@@ -11,12 +11,18 @@ pub mod inspect;
 pub mod key;
 pub mod logging;
 pub mod proxy;
+mod released;
 pub mod remote;
 pub mod restore;
 pub mod server;
+mod start_dev;
+mod task_queue;
+
+pub use released::{Cli, Command};
 
 use crate::config::{self, ConfigError};
 use clap::{CommandFactory, FromArgMatches, Parser, Subcommand};
+use released::Both;
 use std::ffi::OsString;
 use std::io::Write;
 use std::process::ExitCode;
@@ -32,13 +38,17 @@ use steadfast_raft::Watchdog;
                   a key of the TOML file that --config names. A flag overrides the variable, and \
                   the variable overrides the file."
 )]
-pub struct Cli {
-    /// The options of all commands.
+struct Line {
     #[command(flatten)]
-    pub global: GlobalArgs,
-    /// The command.
+    global: GlobalArgs,
     #[command(subcommand)]
-    pub command: Command,
+    command: Chosen,
+}
+
+/// Returns the definition of all commands and options.
+#[must_use]
+pub fn command() -> clap::Command {
+    Line::command()
 }
 
 /// Options of every command.
@@ -79,34 +89,36 @@ impl GlobalArgs {
 
 /// The commands.
 #[derive(Debug, Subcommand)]
-pub enum Command {
+enum Chosen {
     /// Run a cluster of three nodes on this machine
-    Dev(Box<dev::DevArgs>),
+    Dev(Box<Both<dev::DevArgs, dev::MoreArgs>>),
     /// Process an order while leader and worker are killed, and prove that nothing happened twice
     Demo(demo::DemoArgs),
     /// Run the worker of the demo
     #[command(hide = true)]
     DemoWorker(demo::DemoWorkerArgs),
-    /// Run one node
-    Server(Box<server::ServerArgs>),
+    /// Run one node; `steadfast server start-dev` runs one for development and tests
+    Server(Box<Both<server::ServerArgs, server::MoreArgs>>),
     /// Run a proxy that connects clients to the leader
-    Proxy(proxy::ProxyArgs),
+    Proxy(Both<proxy::ProxyArgs, proxy::MoreArgs>),
     /// Show a running cluster, and change its members
-    Cluster(cluster::ClusterArgs),
+    Cluster(cluster::AllArgs),
     /// Measure a running cluster under load
-    Bench(Box<bench::BenchArgs>),
+    Bench(Box<Both<bench::BenchArgs, bench::MoreArgs>>),
     /// Show the log and the state of a stopped node
     Inspect(inspect::InspectArgs),
     /// Back up a running cluster
-    Backup(backup::BackupArgs),
+    Backup(Both<backup::BackupArgs, backup::MoreArgs>),
     /// Create the data directories of a new cluster from a backup or from a surviving node
-    Restore(restore::RestoreArgs),
+    Restore(Both<restore::RestoreArgs, restore::MoreArgs>),
     /// Check that each file of a backup is whole
     VerifyBackup(backup::VerifyArgs),
     /// Make the CAs, the certificates and an admin key for a cluster
     Certs(certs::CertsArgs),
     /// Create, list and revoke API keys
     Key(key::KeyArgs),
+    /// List the task queues of a namespace
+    TaskQueue(task_queue::TaskQueueArgs),
     /// Print the completions for a shell
     Completions {
         /// The shell
@@ -155,6 +167,9 @@ pub fn run(args: Vec<OsString>) -> ExitCode {
 /// Like [`run`], and `--version` names this commit.
 #[must_use]
 pub fn run_built_from(commit: &str, args: Vec<OsString>) -> ExitCode {
+    if let Some(result) = start_dev::run_if_asked(&args) {
+        return report_result(result);
+    }
     let (version, engine) = (env!("CARGO_PKG_VERSION"), steadfast_engine::ENGINE_VERSION);
     let version = format!("{version} (commit {commit}, engine version {engine})");
     let cli = match parse(&args, version.leak()) {
@@ -167,21 +182,22 @@ pub fn run_built_from(commit: &str, args: Vec<OsString>) -> ExitCode {
         Err(ParseError::Wrong(failure)) => return report_result(Err(failure)),
     };
     let label = match &cli.command {
-        Command::Server(server) if server.dev_parent.is_some() => server.node_id,
-        Command::Server(_)
-        | Command::Dev(_)
-        | Command::Demo(_)
-        | Command::DemoWorker(_)
-        | Command::Proxy(_)
-        | Command::Cluster(_)
-        | Command::Bench(_)
-        | Command::Inspect(_)
-        | Command::Backup(_)
-        | Command::VerifyBackup(_)
-        | Command::Certs(_)
-        | Command::Key(_)
-        | Command::Completions { .. }
-        | Command::Restore(_) => None,
+        Chosen::Server(server) if server.args.dev_parent.is_some() => server.args.node_id,
+        Chosen::Server(_)
+        | Chosen::Dev(_)
+        | Chosen::Demo(_)
+        | Chosen::DemoWorker(_)
+        | Chosen::Proxy(_)
+        | Chosen::Cluster(_)
+        | Chosen::Bench(_)
+        | Chosen::Inspect(_)
+        | Chosen::Backup(_)
+        | Chosen::VerifyBackup(_)
+        | Chosen::Certs(_)
+        | Chosen::Key(_)
+        | Chosen::TaskQueue(_)
+        | Chosen::Completions { .. }
+        | Chosen::Restore(_) => None,
     };
     if let Err(error) = logging::start(&cli.global.log_level, cli.global.log_format, label) {
         return report_result(Err(Failure::Usage(error)));
@@ -189,25 +205,26 @@ pub fn run_built_from(commit: &str, args: Vec<OsString>) -> ExitCode {
     log_panics();
     crate::open_files::raise_limit();
     report_result(match cli.command {
-        Command::Dev(mut args) => {
-            args.log_options = cli.global.log_options();
-            dev::run(*args)
+        Chosen::Dev(mut both) => {
+            both.args.log_options = cli.global.log_options();
+            dev::run_with(&both.args, &both.more)
         }
-        Command::Demo(args) => demo::run(&args),
-        Command::DemoWorker(args) => demo::work(args),
-        Command::Server(args) => server::run(*args),
-        Command::Proxy(args) => proxy::run(args),
-        Command::Cluster(args) => cluster::run(args),
-        Command::Bench(args) => bench::run(*args),
-        Command::Inspect(args) => inspect::run(&args),
-        Command::Backup(args) => backup::run(args),
-        Command::Restore(args) => restore::run(&args),
-        Command::VerifyBackup(args) => backup::verify(&args),
-        Command::Certs(args) => certs::run(&args),
-        Command::Key(args) => key::run(args),
-        Command::Completions { shell } => {
+        Chosen::Demo(args) => demo::run(&args),
+        Chosen::DemoWorker(args) => demo::work(args),
+        Chosen::Server(both) => server::run_with(both.args, both.more),
+        Chosen::Proxy(both) => proxy::run_with(both.args, both.more),
+        Chosen::Cluster(args) => cluster::run_with(args),
+        Chosen::Bench(both) => bench::run_with(both.args, both.more),
+        Chosen::Inspect(args) => inspect::run(&args),
+        Chosen::Backup(both) => backup::run_with(&both.args, &both.more),
+        Chosen::Restore(both) => restore::run_with(&both.args, &both.more),
+        Chosen::VerifyBackup(args) => backup::verify(&args),
+        Chosen::Certs(args) => certs::run(&args),
+        Chosen::Key(args) => key::run(args),
+        Chosen::TaskQueue(args) => task_queue::run(args),
+        Chosen::Completions { shell } => {
             let mut script = Vec::new();
-            clap_complete::generate(shell, &mut Cli::command(), "steadfast", &mut script);
+            clap_complete::generate(shell, &mut command(), "steadfast", &mut script);
             say(&String::from_utf8_lossy(&script));
             Ok(())
         }
@@ -247,14 +264,14 @@ enum ParseError {
     Wrong(Failure),
 }
 
-fn parse(args: &[OsString], version: &'static str) -> Result<Cli, ParseError> {
+fn parse(args: &[OsString], version: &'static str) -> Result<Line, ParseError> {
     let file = std::env::var_os("STEADFAST_CONFIG");
-    let command = config::with_file(Cli::command().version(version), args, file)
+    let command = config::with_file(command().version(version), args, file)
         .map_err(|error| ParseError::Wrong(error.into()))?;
     let matches = command
         .try_get_matches_from(args)
         .map_err(|error| convert_clap_error(&error))?;
-    Cli::from_arg_matches(&matches).map_err(|error| convert_clap_error(&error))
+    Line::from_arg_matches(&matches).map_err(|error| convert_clap_error(&error))
 }
 
 fn convert_clap_error(error: &clap::Error) -> ParseError {

@@ -327,8 +327,6 @@ pub fn search_attribute(text: &str) -> Result<(String, i32), String> {
 #[cfg(feature = "cli")]
 mod tests {
     use super::*;
-    use crate::cli::Cli;
-    use clap::CommandFactory;
 
     fn parse(file: &str, args: &[&str]) -> Result<clap::ArgMatches, String> {
         let dir = tempfile::tempdir().unwrap();
@@ -337,7 +335,7 @@ mod tests {
         let mut all: Vec<OsString> = args.iter().map(OsString::from).collect();
         all.push("--config".into());
         all.push(path.into());
-        let command = with_file(Cli::command(), &all, None).map_err(|e| e.to_string())?;
+        let command = with_file(crate::cli::command(), &all, None).map_err(|e| e.to_string())?;
         command.try_get_matches_from(all).map_err(|e| e.to_string())
     }
 
@@ -380,8 +378,8 @@ mod tests {
             let seen = command.get_subcommands();
             seen.filter(|command| !command.is_hide_set()).for_each(walk);
         }
-        walk(&Cli::command());
-        Cli::command().debug_assert();
+        walk(&crate::cli::command());
+        crate::cli::command().debug_assert();
     }
 
     #[test]
@@ -414,7 +412,7 @@ mod tests {
         let error = parse("a = 1\nnode-id = = 7\n", &["steadfast", "server"]).unwrap_err();
         assert!(error.contains("line 2"), "{error}");
         let args = ["steadfast", "server", "--config", "/none/at/all"].map(OsString::from);
-        let error = with_file(Cli::command(), &args, None)
+        let error = with_file(crate::cli::command(), &args, None)
             .unwrap_err()
             .to_string();
         assert!(

@@ -1,8 +1,5 @@
 //! Tests that the documents name the commands. `tests/tests/manual.rs` runs them.
 
-use clap::CommandFactory;
-use steadfast::cli::Cli;
-
 const DOCUMENTS: [(&str, &str); 4] = [
     ("README.md", include_str!("../../README.md")),
     (
@@ -21,7 +18,7 @@ const DOCUMENTS: [(&str, &str); 4] = [
 
 #[test]
 fn the_documents_name_each_cluster_command() {
-    let cli = Cli::command();
+    let cli = steadfast::cli::command();
     for action in cli.find_subcommand("cluster").unwrap().get_subcommands() {
         let command = format!("steadfast cluster {}", action.get_name());
         let named = DOCUMENTS.iter().any(|(_, text)| text.contains(&command));

@@ -14,9 +14,7 @@ mod plan;
 #[path = "manual/terminal.rs"]
 mod terminal;
 
-use clap::Parser;
 use plan::{Scene, commands};
-use steadfast::cli::Cli;
 use steadfast_test_nodes::built;
 use steadfast_tests::sdk;
 use terminal::{LIMIT, Terminal};
@@ -86,7 +84,9 @@ fn the_help_lists_global_options_after_those_of_the_command() {
 fn commands_that_cannot_run_here_have_valid_arguments() {
     let terminal = Terminal::open();
     let sources = pages::files("rs");
-    let parses = |arguments: &[&str]| Cli::try_parse_from([&["steadfast"], arguments].concat());
+    let parses = |arguments: &[&str]| {
+        steadfast::cli::command().try_get_matches_from([&["steadfast"], arguments].concat())
+    };
     for command in commands(Scene::NotRun) {
         let words: Vec<&str> = command.split(' ').collect();
         match &words[..] {

@@ -6,6 +6,8 @@
 mod as_bytes;
 #[path = "security/keys.rs"]
 mod keys;
+#[path = "security/limits.rs"]
+mod limits;
 #[path = "security/matrix.rs"]
 mod matrix;
 #[path = "security/sdks.rs"]

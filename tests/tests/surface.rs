@@ -8,6 +8,8 @@
 
 #[path = "surface/items.rs"]
 mod items;
+#[path = "surface/released_types.rs"]
+mod released_types;
 
 use serde_json::Value;
 use std::collections::BTreeSet;

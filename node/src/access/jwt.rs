@@ -142,10 +142,14 @@ impl Jwt {
             Some(time) => time.as_f64().ok_or(Denied::Token("a time is no number")),
         };
         let subject = claims.get("sub").and_then(Value::as_str);
+        // The audit log must be able to name the caller.
+        let subject = subject.filter(|subject| !subject.is_empty());
         let permissions = claims.get(&self.options.permissions_claim);
         let permissions = permissions.and_then(Value::as_array).into_iter().flatten();
         let caller = Caller {
-            name: subject.ok_or(Denied::Token("`sub` is no text"))?.to_owned(),
+            name: subject
+                .ok_or(Denied::Token("`sub` is missing or empty"))?
+                .to_owned(),
             key_id: None,
             grants: permissions
                 .filter_map(|permission| self.grant(permission.as_str()?))

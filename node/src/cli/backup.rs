@@ -3,14 +3,15 @@
 mod origin;
 mod series;
 
-pub use series::Keep;
+pub(super) use series::refuse_series;
 
 use crate::cli::cluster::{Admin, ask_any, leader_of};
 use crate::cli::remote::RemoteArgs;
-use crate::cli::{Failure, Output, one_thread_runtime, say};
+use crate::cli::{Failure, Output, one_thread_runtime, released, say};
 use crate::config;
 use crate::restore::Progress;
 use origin::{Origin, SUMMARY, check_cluster, replace_file};
+use series::Keep;
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -41,16 +42,9 @@ pub struct BackupArgs {
           value_parser = config::peer_address)]
     pub address: Vec<String>,
     /// Write the backup into this new or empty folder
-    #[arg(long, env = "STEADFAST_OUT", value_name = "DIR")]
-    pub out: Option<PathBuf>,
-    /// Add a backup to the series in this folder instead, verify it, and then delete old ones
-    #[arg(long, env = "STEADFAST_INTO", value_name = "DIR")]
-    pub into: Option<PathBuf>,
-    #[command(flatten)]
-    pub keep: Keep,
-    /// Update the backup of this cluster that the folder may hold; copy only the missing files
-    #[arg(long, env = "STEADFAST_UPDATE")]
-    pub update: bool,
+    #[arg(long, env = "STEADFAST_OUT", value_name = "DIR", default_value = "",
+          hide_default_value = true, value_parser = released::optional_path())]
+    pub out: PathBuf,
     /// Copy at most this many MiB a second
     #[arg(long, env = "STEADFAST_MIB_PER_SECOND", default_value_t = 64, value_name = "N",
           value_parser = clap::value_parser!(u64).range(1..=100_000))]
@@ -58,8 +52,21 @@ pub struct BackupArgs {
     /// Print the result as text or json
     #[arg(long, env = "STEADFAST_OUTPUT", default_value = "text")]
     pub output: Output,
+}
+
+/// More options of `steadfast backup`.
+#[derive(Debug, Clone, clap::Args)]
+pub(crate) struct MoreArgs {
+    /// Add a backup to the series in this folder instead, verify it, and then delete old ones
+    #[arg(long, env = "STEADFAST_INTO", value_name = "DIR")]
+    into: Option<PathBuf>,
     #[command(flatten)]
-    pub remote: RemoteArgs,
+    keep: Keep,
+    /// Update the backup of this cluster that the folder may hold; copy only the missing files
+    #[arg(long, env = "STEADFAST_UPDATE")]
+    update: bool,
+    #[command(flatten)]
+    remote: RemoteArgs,
 }
 
 /// Options of `steadfast verify-backup`.
@@ -97,7 +104,11 @@ struct Summary {
 
 /// Makes a backup.
 pub fn run(args: BackupArgs) -> Result<(), Failure> {
-    let (runtime, profile) = (one_thread_runtime()?, args.remote.resolve(&args.address)?);
+    run_with(&args, &released::without_flags()?)
+}
+
+pub(super) fn run_with(args: &BackupArgs, more: &MoreArgs) -> Result<(), Failure> {
+    let (runtime, profile) = (one_thread_runtime()?, more.remote.resolve(&args.address)?);
     let make = |out: &Path, update| {
         runtime.block_on(make(&Job {
             profile: &profile,
@@ -106,8 +117,8 @@ pub fn run(args: BackupArgs) -> Result<(), Failure> {
             mib_per_second: args.mib_per_second,
         }))
     };
-    match (&args.out, &args.into) {
-        (Some(out), None) => report(&make(out, args.update)?, out, args.output),
+    match (released::given(&args.out), &more.into) {
+        (Some(out), None) => report(&make(out, more.update)?, out, args.output),
         (None, Some(into)) => {
             let series = series::Series::lock(into)?;
             let (_, status) = runtime.block_on(ask_any(&profile.connection, &profile.addresses))?;
@@ -116,7 +127,7 @@ pub fn run(args: BackupArgs) -> Result<(), Failure> {
             check(&new)?;
             report(
                 &summary,
-                &series.finish(&summary.cluster_id, args.keep)?,
+                &series.finish(&summary.cluster_id, more.keep)?,
                 args.output,
             )
         }
@@ -128,6 +139,7 @@ pub fn run(args: BackupArgs) -> Result<(), Failure> {
 
 /// Reads a whole backup, and compares it with its checksums.
 pub fn verify(args: &VerifyArgs) -> Result<(), Failure> {
+    refuse_series(&args.dir)?;
     let (files, bytes) = check(&args.dir)?;
     say(&format!(
         "{} is whole: {files} files, {bytes} bytes",

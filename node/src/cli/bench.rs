@@ -15,7 +15,7 @@ pub use lists::{ListReport, ListTime};
 pub use schedules::ScheduleReport;
 
 use crate::cli::dev::file::DevFile;
-use crate::cli::{Failure, say};
+use crate::cli::{Failure, released, say};
 use driver::{Driver, Measured};
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -77,16 +77,6 @@ pub struct BenchArgs {
     #[arg(long, env = "STEADFAST_EXECUTIONS", default_value_t = 0,
           value_parser = clap::value_parser!(u32).range(0..=10_000_000))]
     pub executions: u32,
-    /// Leave this many of the --executions open
-    #[arg(long, env = "STEADFAST_OPEN", default_value_t = 50_000,
-          value_parser = clap::value_parser!(u32).range(1..))]
-    pub open: u32,
-    /// Take the --executions of an earlier run, if the namespace has them
-    #[arg(long, env = "STEADFAST_REUSE")]
-    pub reuse: bool,
-    /// Start and terminate this many workflows instead. Their inputs compress to half
-    #[arg(long, env = "STEADFAST_TERMINATED", default_value_t = 0)]
-    pub terminated: u64,
     /// Keep this many polls of each kind: workflow tasks, sticky tasks, activity tasks
     #[arg(long, env = "STEADFAST_POLLERS", default_value_t = 16,
           value_parser = clap::value_parser!(u32).range(1..=1_000))]
@@ -105,8 +95,23 @@ pub struct BenchArgs {
     /// Print the result as text or json
     #[arg(long, env = "STEADFAST_OUTPUT", default_value = "text")]
     pub output: super::Output,
+}
+
+/// More options of `steadfast bench`.
+#[derive(Debug, Clone, clap::Args)]
+pub(crate) struct MoreArgs {
+    /// Leave this many of the --executions open
+    #[arg(long, env = "STEADFAST_OPEN", default_value_t = 50_000,
+          value_parser = clap::value_parser!(u32).range(1..))]
+    open: u32,
+    /// Take the --executions of an earlier run, if the namespace has them
+    #[arg(long, env = "STEADFAST_REUSE")]
+    reuse: bool,
+    /// Start and terminate this many workflows instead. Their inputs compress to half
+    #[arg(long, env = "STEADFAST_TERMINATED", default_value_t = 0)]
+    terminated: u64,
     #[command(flatten)]
-    pub remote: super::remote::RemoteArgs,
+    remote: super::remote::RemoteArgs,
 }
 
 /// The results of one run. Times are in milliseconds. CPU time and counters are per workflow (or per signal).
@@ -160,17 +165,21 @@ pub struct Servers {
 
 /// Runs the load and prints the results.
 pub fn run(args: BenchArgs) -> Result<(), Failure> {
+    run_with(args, released::without_flags()?)
+}
+
+pub(super) fn run_with(args: BenchArgs, more: MoreArgs) -> Result<(), Failure> {
     let runtime = tokio::runtime::Builder::new_multi_thread()
         .enable_all()
         .build()
         .map_err(|error| Failure::failed(format!("cannot start the async runtime: {error}")))?;
-    let result = runtime.block_on(bench(args));
+    let result = runtime.block_on(bench(args, more));
     runtime.shutdown_timeout(Duration::from_millis(100));
     result
 }
 
-async fn bench(mut args: BenchArgs) -> Result<(), Failure> {
-    let profile = args.remote.resolve(&args.address)?;
+async fn bench(mut args: BenchArgs, more: MoreArgs) -> Result<(), Failure> {
+    let profile = more.remote.resolve(&args.address)?;
     let (addresses, options) = (&profile.addresses, &profile.connection);
     if args.namespace.is_empty() {
         args.namespace.clone_from(&profile.namespace);
@@ -186,8 +195,8 @@ async fn bench(mut args: BenchArgs) -> Result<(), Failure> {
         options,
     );
     let client = client.map_err(Failure::failed)?;
-    if args.terminated > 0 {
-        return terminated::run(client, &args).await;
+    if more.terminated > 0 {
+        return terminated::run(client, &args, more.terminated).await;
     }
     let dev = match &args.dev_json {
         Some(path) => Some(DevFile::read(path)?),
@@ -201,7 +210,7 @@ async fn bench(mut args: BenchArgs) -> Result<(), Failure> {
         return say_schedules(&report, args.output);
     }
     if args.executions > 0 {
-        let report = lists::run(&client, &args, dev.as_ref()).await?;
+        let report = lists::run(&client, &args, &more, dev.as_ref()).await?;
         return say_lists(&report, args.output);
     }
     let driver = Arc::new(Driver::new(client, &args));

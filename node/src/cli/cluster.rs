@@ -1,17 +1,18 @@
 //! `steadfast cluster`: shows a running cluster, and changes its members.
 
+mod args;
 mod digest;
 mod dynamic_config;
 mod quarantine;
 mod status;
 mod survey;
 
+pub(crate) use args::AllArgs;
+pub use args::{Action, AddArgs, ClusterArgs, MemberArgs, RaiseArgs, TransferArgs};
 pub use dynamic_config::ConfigAction;
-pub use quarantine::QuarantineAction;
 
-use crate::cli::remote::{self, RemoteArgs};
-use crate::cli::{Failure, Output, complain, one_thread_runtime, say};
-use crate::config;
+use crate::cli::{Failure, Output, complain, one_thread_runtime, released, remote, say};
+use args::{AnyAction, UpdateArgs};
 use std::time::Duration;
 use steadfast_proto::internal::admin::v1 as admin;
 use steadfast_sdk::client::ConnectOptions;
@@ -19,119 +20,12 @@ use survey::Survey;
 use tokio::time::{Instant, sleep, timeout};
 
 /// A node that does not answer within this time is shown as unreachable.
-const ASK_LIMIT: Duration = Duration::from_secs(3);
+pub(super) const ASK_LIMIT: Duration = Duration::from_secs(3);
 /// A change of membership has to be committed twice and may wait for an election.
 const CHANGE_LIMIT: Duration = Duration::from_secs(30);
 /// A command that needs the leader waits this long for an election.
 const ELECTION_LIMIT: Duration = Duration::from_secs(5);
 const ELECTION_POLL: Duration = Duration::from_millis(200);
-const SHARED_OPTIONS: &str = "Options of all cluster commands";
-
-/// Options of `steadfast cluster`.
-#[derive(Debug, Clone, clap::Args)]
-pub struct ClusterArgs {
-    /// Ask the first of these nodes that answers; gRPC addresses, separated by commas. Without this
-    /// option: TEMPORAL_ADDRESS, or 127.0.0.1:7233
-    #[arg(long, global = true, env = "STEADFAST_ADDRESS", value_delimiter = ',',
-          value_name = "HOST:PORT",
-          value_parser = config::peer_address, help_heading = SHARED_OPTIONS)]
-    pub address: Vec<String>,
-    /// Print the result as text or json
-    #[arg(long, global = true, env = "STEADFAST_OUTPUT", default_value = "text",
-          help_heading = SHARED_OPTIONS)]
-    pub output: Output,
-    /// What to do
-    #[command(subcommand)]
-    pub action: Action,
-    #[command(flatten)]
-    pub remote: RemoteArgs,
-}
-
-/// What to do with a cluster.
-#[derive(Debug, Clone, clap::Subcommand)]
-pub enum Action {
-    /// Show the leader, the term, and the progress of each node
-    Status,
-    /// Check whether the cluster serves; the exit code is 1 if it does not
-    Health {
-        /// Also fail if the cluster serves but has a problem, such as an unreachable node
-        #[arg(long, env = "STEADFAST_STRICT")]
-        strict: bool,
-    },
-    /// List the members and their addresses
-    Members,
-    /// Add a new node as a learner, if the node itself cannot reach the cluster with --join
-    Add(AddArgs),
-    /// Make a learner that has caught up a voter
-    Promote(MemberArgs),
-    /// Tell the cluster the new addresses of a member, after the node has started there
-    UpdateMember(UpdateArgs),
-    /// Remove a node for good; no node can use its id again
-    Remove(MemberArgs),
-    /// Transfer the leadership to a voter
-    TransferLeader(TransferArgs),
-    /// Enable a new engine version, once every node runs the new program; this cannot be undone
-    RaiseEngineVersion(RaiseArgs),
-    /// Show or change the dynamic configuration of the running cluster
-    #[command(subcommand)]
-    Config(ConfigAction),
-    /// List or release executions that were set aside because they met a bug
-    #[command(subcommand)]
-    Quarantine(QuarantineAction),
-    /// Check that all nodes hold the same state
-    Digest,
-}
-
-/// A new member.
-#[derive(Debug, Clone, clap::Args)]
-pub struct AddArgs {
-    /// Add the node with this id, which no node had before
-    #[arg(long, env = "STEADFAST_MEMBER", value_name = "ID",
-          value_parser = clap::value_parser!(u64).range(1..))]
-    pub member: u64,
-    /// Connect to the node's Raft port at this address
-    #[arg(long, env = "STEADFAST_MEMBER_RAFT_ADDRESS", value_name = "HOST:PORT",
-          value_parser = config::peer_address)]
-    pub member_raft_address: String,
-}
-
-/// A member that has moved.
-#[derive(Debug, Clone, clap::Args)]
-pub struct UpdateArgs {
-    #[command(flatten)]
-    member: MemberArgs,
-    /// Ask the node at this new Raft address for all its addresses
-    #[arg(long, env = "STEADFAST_MEMBER_RAFT_ADDRESS", value_name = "HOST:PORT",
-          value_parser = config::peer_address)]
-    member_raft_address: String,
-}
-
-/// A member.
-#[derive(Debug, Clone, clap::Args)]
-pub struct MemberArgs {
-    /// Choose the member with this id
-    #[arg(long, env = "STEADFAST_MEMBER", value_name = "ID",
-          value_parser = clap::value_parser!(u64).range(1..))]
-    pub member: u64,
-}
-
-/// The next leader.
-#[derive(Debug, Clone, clap::Args)]
-pub struct TransferArgs {
-    /// Choose the voter with this id instead of the most up-to-date one
-    #[arg(long, env = "STEADFAST_TO", value_name = "ID",
-          value_parser = clap::value_parser!(u64).range(1..))]
-    pub to: Option<u64>,
-}
-
-/// The next engine version.
-#[derive(Debug, Clone, clap::Args)]
-pub struct RaiseArgs {
-    /// Enable this version instead of the newest that all members support
-    #[arg(long, env = "STEADFAST_TO", value_name = "VERSION",
-          value_parser = clap::value_parser!(u32).range(1..))]
-    pub to: Option<u32>,
-}
 
 /// The shape of `cluster status --output json`.
 #[derive(Debug, Clone, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
@@ -159,36 +53,46 @@ pub struct NodeAnswer {
     pub version: String,
     /// The newest engine version that the node supports.
     pub newest_engine_version: u32,
-    /// The bytes that the node has of `snapshot_needed_bytes`.
-    #[serde(default)]
-    pub snapshot_received_bytes: u64,
-    /// The bytes of the files that the node receives now for a snapshot, or 0.
-    #[serde(default)]
-    pub snapshot_needed_bytes: u64,
 }
 
 pub(crate) use crate::cli::remote::Admin;
 
 /// Runs one action.
 pub fn run(args: ClusterArgs) -> Result<(), Failure> {
+    run_with(AllArgs {
+        address: args.address,
+        output: args.output,
+        action: AnyAction::Released(args.action),
+        remote: released::without_flags()?,
+    })
+}
+
+pub(super) fn run_with(args: AllArgs) -> Result<(), Failure> {
     one_thread_runtime()?.block_on(act(args))
 }
 
-async fn act(args: ClusterArgs) -> Result<(), Failure> {
+async fn act(args: AllArgs) -> Result<(), Failure> {
     let profile = args.remote.resolve(&args.address)?;
     let (mut near, status) = ask_any(&profile.connection, &profile.addresses).await?;
-    match args.action {
-        Action::Status => status::show(&Survey::take(near, status).await, args.output),
-        Action::Health { strict } => {
-            status::check(&Survey::take(near, status).await, strict, args.output)
+    let action = match args.action {
+        AnyAction::Released(action) => action,
+        AnyAction::Health { strict } => {
+            return status::check(&Survey::take(near, status).await, strict, args.output);
         }
+        AnyAction::Quarantine(action) => {
+            let leader = leader_of(&mut near, &status).await?;
+            return quarantine::act(action, leader, args.output).await;
+        }
+        AnyAction::UpdateMember(update) => {
+            return update_member(leader_of(&mut near, &status).await?, update, args.output).await;
+        }
+    };
+    match action {
+        Action::Status => status::show(&Survey::take(near, status).await, args.output),
         Action::Members => show_members(&status, args.output),
         Action::Digest => digest::compare_all(&near.options, &status, args.output).await,
         Action::Config(action) => {
             dynamic_config::act(action, &mut near, &status, args.output).await
-        }
-        Action::Quarantine(action) => {
-            quarantine::act(action, leader_of(&mut near, &status).await?, args.output).await
         }
         Action::Add(add) => {
             add_member(leader_of(&mut near, &status).await?, add, args.output).await
@@ -210,9 +114,6 @@ async fn act(args: ClusterArgs) -> Result<(), Failure> {
                 &format!("node {member} is no member any more; its process ends"),
                 &serde_json::json!({"id": member, "removed": true}),
             )
-        }
-        Action::UpdateMember(update) => {
-            update_member(leader_of(&mut near, &status).await?, update, args.output).await
         }
         Action::RaiseEngineVersion(RaiseArgs { to }) => {
             let leader = leader_of(&mut near, &status).await?;
@@ -436,8 +337,6 @@ mod tests {
                 reachable: true,
                 version: "0.1.0".into(),
                 newest_engine_version: 2,
-                snapshot_received_bytes: 5,
-                snapshot_needed_bytes: 8,
             }],
         };
         let want = serde_json::json!({
@@ -445,7 +344,6 @@ mod tests {
             "nodes": [{
                 "id": 1, "role": "leader", "applied": 3, "committed": 3, "reachable": true,
                 "version": "0.1.0", "newest_engine_version": 2,
-                "snapshot_received_bytes": 5, "snapshot_needed_bytes": 8,
             }],
         });
         assert_eq!(serde_json::to_value(&answer).unwrap(), want);

@@ -78,9 +78,6 @@ async fn play(dir: &Path) -> Result<(), Failure> {
         ephemeral: false,
         port: 0,
         http_port: 0,
-        memory_mib: crate::sizes::DEFAULT_MEMORY_MIB,
-        dynamic_config_file: None,
-        secure: Default::default(),
         seed: SeedArgs::default(),
     };
     let mut told = Err(Failure::failed("the cluster ended before the demo"));
@@ -97,7 +94,14 @@ async fn play(dir: &Path) -> Result<(), Failure> {
         };
         Ok(())
     };
-    Box::pin(dev::serve(&args, &cluster, NodeLogs::Files, story)).await?;
+    Box::pin(dev::serve(
+        &args,
+        &dev::MoreArgs::default(),
+        &cluster,
+        NodeLogs::Files,
+        story,
+    ))
+    .await?;
     told
 }
 

@@ -7,18 +7,15 @@ pub mod ports;
 mod secure;
 mod startup;
 
-pub use secure::SecureArgs;
-
 use crate::cli::proxy::backend::{Backend, Backends, Lane};
 use crate::cli::proxy::front::{CONNECTIONS_MAX, Front};
 use crate::cli::server::SeedArgs;
-use crate::cli::{Failure, one_thread_runtime, say, wait_for_stop_signal, watched};
+use crate::cli::{Failure, one_thread_runtime, released, say, wait_for_stop_signal, watched};
 use crate::config;
-use crate::sizes::DEFAULT_MEMORY_MIB;
 use child::{ChildEvent, ChildSpec};
 use file::{DevFile, DevNode};
 use ports::NodePorts;
-use secure::Secured;
+use secure::{SecureArgs, Secured};
 use startup::{START_LIMIT, serving};
 use std::path::{Path, PathBuf};
 use steadfast_raft::Watchdog;
@@ -48,24 +45,38 @@ pub struct DevArgs {
     /// Serve workers and clients on this port; 0 picks free ports, also for the nodes
     #[arg(long, env = "STEADFAST_PORT", default_value_t = 7233)]
     pub port: u16,
-    /// Serve the start page, health checks and metrics on this port; 0 picks a free one
+    /// Serve the web page, the HTTP API, health checks and metrics on this port; 0 picks a free one
     #[arg(long, env = "STEADFAST_HTTP_PORT", default_value_t = 8233)]
     pub http_port: u16,
-    /// Size the caches and buffers of each node for this much memory: at least 256
-    #[arg(long, env = "STEADFAST_MEMORY_MIB", value_name = "MIB",
-          default_value_t = DEFAULT_MEMORY_MIB, value_parser = config::memory_mib)]
-    pub memory_mib: u64,
-    /// Read Temporal's dynamic configuration from this YAML file, also when it changes
-    #[arg(long, env = "STEADFAST_DYNAMIC_CONFIG_FILE", value_name = "FILE")]
-    pub dynamic_config_file: Option<PathBuf>,
-    #[command(flatten)]
-    pub secure: SecureArgs,
     /// What the cluster begins with
     #[command(flatten)]
     pub seed: SeedArgs,
     /// The nodes get these options for their logs
     #[arg(skip)]
     pub log_options: Vec<String>,
+}
+
+/// More options of `steadfast dev`.
+#[derive(Debug, Clone, Default, clap::Args)]
+pub(crate) struct MoreArgs {
+    /// Size the caches and buffers of each node for this much memory: at least 256
+    #[arg(long, env = "STEADFAST_MEMORY_MIB", value_name = "MIB", value_parser = config::memory_mib)]
+    memory_mib: Option<u64>,
+    /// Read Temporal's dynamic configuration from this YAML file, also when it changes
+    #[arg(long, env = "STEADFAST_DYNAMIC_CONFIG_FILE", value_name = "FILE")]
+    dynamic_config_file: Option<PathBuf>,
+    #[command(flatten)]
+    secure: SecureArgs,
+}
+
+impl MoreArgs {
+    /// Returns the options that each node gets.
+    fn node_options(&self) -> Vec<String> {
+        let memory = self.memory_mib.map(|mib| format!("--memory-mib={mib}"));
+        let config = self.dynamic_config_file.iter();
+        let config = config.map(|file| format!("--dynamic-config-file={}", file.display()));
+        config.chain(memory).collect()
+    }
 }
 
 fn nodes(text: &str) -> Result<u64, String> {
@@ -143,11 +154,16 @@ impl From<DevError> for Failure {
 
 /// Runs a cluster until Ctrl-C or SIGTERM.
 pub fn run(args: DevArgs) -> Result<(), Failure> {
+    run_with(&args, &released::without_flags()?)
+}
+
+pub(super) fn run_with(args: &DevArgs, more: &MoreArgs) -> Result<(), Failure> {
     // One thread, because the children end when the thread that started them ends.
     let runtime = one_thread_runtime()?;
     let dev = |dir| {
         runtime.block_on(serve(
-            &args,
+            args,
+            more,
             dir,
             NodeLogs::Terminal,
             wait_for_stop_signal(),
@@ -177,6 +193,7 @@ pub(crate) enum NodeLogs {
 /// `dev.json` exists while the cluster serves.
 pub(crate) async fn serve(
     args: &DevArgs,
+    more: &MoreArgs,
     data_dir: &Path,
     node_logs: NodeLogs,
     until: impl Future<Output = std::io::Result<()>>,
@@ -193,13 +210,16 @@ pub(crate) async fn serve(
     let grpc = listen(args.port, "the front door, --port").await?;
     let http = listen(args.http_port, "the front door, --http-port").await?;
     let door = grpc.local_addr().map_err(file_error)?.to_string();
-    let secured = args.secure.prepare(&data_dir)?;
+    let secured = more.secure.prepare(&data_dir)?;
     let mut specs = child_specs(args, &data_dir, &ports, &door, node_logs)?;
-    let config = args.dynamic_config_file.iter();
-    let config = config.map(|file| format!("--dynamic-config-file={}", file.display()));
     for spec in &mut specs {
-        spec.log_options
-            .extend(secured.node_options.iter().cloned().chain(config.clone()));
+        spec.log_options.extend(
+            secured
+                .node_options
+                .iter()
+                .cloned()
+                .chain(more.node_options()),
+        );
     }
     watched(async {
         let cluster = Cluster::start(data_dir, specs, node_logs, secured, grpc, http)?;
@@ -253,7 +273,6 @@ fn child_specs(
             },
             members: members.clone(),
             client_address: door.to_owned(),
-            memory_mib: args.memory_mib,
             seed: args.seed.clone(),
             log_options: args.log_options.clone(),
             log: match node_logs {

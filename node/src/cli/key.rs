@@ -1,12 +1,15 @@
 //! `steadfast key`: creates, lists and revokes the API keys of a cluster.
 
 use crate::access::{Grant, api_key};
-use crate::cli::cluster::{ask_any, change};
+use crate::cli::cluster::{ASK_LIMIT, ask_any, change};
 use crate::cli::remote::{Admin, RemoteArgs};
 use crate::cli::{Failure, Output, complain, one_thread_runtime, say};
 use crate::config;
 use serde_json::{Value, json};
 use steadfast_proto::internal::admin::v1 as admin;
+use steadfast_proto::temporal::workflowservice::v1::DescribeNamespaceRequest;
+use steadfast_proto::temporal::workflowservice::v1::workflow_service_client::WorkflowServiceClient;
+use tokio::time::timeout;
 
 const DAY_SECONDS: u32 = 24 * 3_600;
 
@@ -68,6 +71,7 @@ pub fn run(args: KeyArgs) -> Result<(), Failure> {
                     let text = "* is no namespace; a role in temporal-system holds in all";
                     return Err(Failure::Usage(text.to_owned()));
                 }
+                warn_of_missing(&node, &role).await;
                 let (id, key) = api_key::from_random(rand::random());
                 let request = admin::CreateApiKeyRequest {
                     id,
@@ -99,6 +103,24 @@ pub fn run(args: KeyArgs) -> Result<(), Failure> {
 async fn connect(args: &KeyArgs) -> Result<Admin, Failure> {
     let profile = args.remote.resolve(&args.address)?;
     Ok(ask_any(&profile.connection, &profile.addresses).await?.0)
+}
+
+/// A key may come before its namespace, but more often the name has a typing mistake.
+async fn warn_of_missing(node: &Admin, grants: &[Grant]) {
+    let Ok(connection) = node.options.connection(&node.address) else {
+        return;
+    };
+    let mut service = WorkflowServiceClient::new(connection);
+    for Grant { namespace, .. } in grants {
+        let request = DescribeNamespaceRequest {
+            namespace: namespace.clone(),
+            ..Default::default()
+        };
+        let described = timeout(ASK_LIMIT, service.describe_namespace(request)).await;
+        if matches!(described, Ok(Err(status)) if status.code() == tonic::Code::NotFound) {
+            complain(&format!("the namespace {namespace} does not exist yet"));
+        }
+    }
 }
 
 fn show_new(key: &str, stored: &admin::ApiKey, output: Output) {

@@ -8,7 +8,7 @@ pub mod backend;
 pub mod front;
 mod resets;
 
-use crate::cli::{Failure, one_thread_runtime, say, wait_for_stop_signal, watched};
+use crate::cli::{Failure, one_thread_runtime, released, say, wait_for_stop_signal, watched};
 use crate::config;
 use backend::{Backend, Backends, Lane};
 use steadfast_net::Dialer;
@@ -34,9 +34,14 @@ pub struct ProxyArgs {
     #[arg(long, env = "STEADFAST_MAX_CONNECTIONS", default_value_t = front::CONNECTIONS_MAX,
           value_parser = clap::value_parser!(u32).range(1..=65_536))]
     pub max_connections: u32,
+}
+
+/// More options of `steadfast proxy`.
+#[derive(Debug, Clone, clap::Args)]
+pub(crate) struct MoreArgs {
     /// Probe the nodes by HTTPS, and trust the CAs of this file. The TLS of clients passes through
     #[arg(long, env = "STEADFAST_TLS_CA_PATH", value_name = "FILE")]
-    pub tls_ca_path: Option<std::path::PathBuf>,
+    tls_ca_path: Option<std::path::PathBuf>,
 }
 
 fn backend(text: &str) -> Result<Backend, String> {
@@ -51,6 +56,10 @@ fn backend(text: &str) -> Result<Backend, String> {
 
 /// Forwards connections until SIGTERM or Ctrl-C.
 pub fn run(args: ProxyArgs) -> Result<(), Failure> {
+    run_with(args, released::without_flags()?)
+}
+
+pub(super) fn run_with(args: ProxyArgs, more: MoreArgs) -> Result<(), Failure> {
     one_thread_runtime()?.block_on(watched(async {
         let listener = TcpListener::bind(&args.listen).await.map_err(|error| {
             Failure::failed(format!(
@@ -59,7 +68,7 @@ pub fn run(args: ProxyArgs) -> Result<(), Failure> {
             ))
         })?;
         let stop = CancellationToken::new();
-        let dialer = args.tls_ca_path.map_or(Dialer::Plaintext, Dialer::Trusting);
+        let dialer = more.tls_ca_path.map_or(Dialer::Plaintext, Dialer::Trusting);
         dialer
             .check()
             .map_err(|error| Failure::Usage(error.to_string()))?;

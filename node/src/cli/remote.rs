@@ -133,6 +133,7 @@ pub(crate) async fn http(
 pub(crate) struct Admin {
     pub(crate) client: AdminServiceClient<Measured>,
     pub(crate) options: ConnectOptions,
+    pub(crate) address: String,
 }
 
 impl Admin {
@@ -143,6 +144,7 @@ impl Admin {
         Ok(Self {
             client: AdminServiceClient::new(connection),
             options: options.clone(),
+            address: address.to_owned(),
         })
     }
 }

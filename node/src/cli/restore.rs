@@ -4,7 +4,7 @@
 mod start_command;
 
 use crate::cli::server::host_with_port_of;
-use crate::cli::{Failure, Output, say};
+use crate::cli::{Failure, Output, backup, released, say};
 use crate::config::{self, ConfigError};
 use crate::node::Environment;
 use crate::restore::{RestoreOptions, Restored, restore, restore_from_data_dir};
@@ -24,19 +24,9 @@ const HTTP_ADDRESS: &str = "0.0.0.0:8233";
 #[derive(Debug, Clone, clap::Args)]
 pub struct RestoreArgs {
     /// Read the backup in this folder
-    #[arg(long, env = "STEADFAST_BACKUP", value_name = "DIR")]
-    pub backup: Option<PathBuf>,
-    /// Instead of a backup, read the state and the whole log of a stopped node; they do not change
-    #[arg(long, env = "STEADFAST_FROM_DATA_DIR", value_name = "DIR")]
-    pub from_data_dir: Option<PathBuf>,
-    /// With --from-data-dir: confirm that the other members of the old cluster never start again
-    #[arg(
-        long,
-        env = "STEADFAST_I_HAVE_FENCED",
-        value_delimiter = ',',
-        value_name = "ID,ID"
-    )]
-    pub i_have_fenced: Vec<u64>,
+    #[arg(long, env = "STEADFAST_BACKUP", value_name = "DIR", default_value = "",
+          hide_default_value = true, value_parser = released::optional_path())]
+    pub backup: PathBuf,
     /// Write the data directories node-1, node-2, … into this folder; copy each to its machine
     #[arg(long, env = "STEADFAST_OUT", value_name = "DIR")]
     pub out: PathBuf,
@@ -79,6 +69,22 @@ pub struct RestoreArgs {
     /// Print the result as text or json
     #[arg(long, env = "STEADFAST_OUTPUT", default_value = "text")]
     pub output: Output,
+}
+
+/// More options of `steadfast restore`.
+#[derive(Debug, Clone, clap::Args)]
+pub(crate) struct MoreArgs {
+    /// Instead of a backup, read the state and the whole log of a stopped node; they do not change
+    #[arg(long, env = "STEADFAST_FROM_DATA_DIR", value_name = "DIR")]
+    from_data_dir: Option<PathBuf>,
+    /// With --from-data-dir: confirm that the other members of the old cluster never start again
+    #[arg(
+        long,
+        env = "STEADFAST_I_HAVE_FENCED",
+        value_delimiter = ',',
+        value_name = "ID,ID"
+    )]
+    i_have_fenced: Vec<u64>,
 }
 
 impl RestoreArgs {
@@ -134,19 +140,24 @@ fn check_addresses(members: &BTreeMap<u64, Peer>) -> Result<(), ConfigError> {
 
 /// Creates the data directories and prints how to start the nodes.
 pub fn run(args: &RestoreArgs) -> Result<(), Failure> {
-    let source = match (&args.backup, &args.from_data_dir) {
+    run_with(args, &released::without_flags()?)
+}
+
+pub(super) fn run_with(args: &RestoreArgs, more: &MoreArgs) -> Result<(), Failure> {
+    let source = match (released::given(&args.backup), more.from_data_dir.as_deref()) {
         (Some(backup), None) if backup.join(IDENTITY).exists() => {
             return Err(Failure::failed(format!(
                 "{} is a node's data directory; use --from-data-dir instead of --backup",
                 backup.display()
             )));
         }
-        (Some(source), None) | (None, Some(source)) => source.clone(),
+        (Some(source), None) | (None, Some(source)) => source.to_owned(),
         (Some(_), Some(_)) | (None, None) => {
             let text = "give either --backup or --from-data-dir; see --help";
             return Err(Failure::Usage(text.to_owned()));
         }
     };
+    backup::refuse_series(&source)?;
     let members = args.members()?;
     check_addresses(&members)?;
     config::check_cluster_name(&args.cluster_name)?;
@@ -158,8 +169,8 @@ pub fn run(args: &RestoreArgs) -> Result<(), Failure> {
         members: members.clone(),
         engine_version: args.test_engine_version.unwrap_or(ENGINE_VERSION),
     };
-    let restored = if args.from_data_dir.is_some() {
-        let fenced = args.i_have_fenced.iter().copied().collect();
+    let restored = if more.from_data_dir.is_some() {
+        let fenced = more.i_have_fenced.iter().copied().collect();
         restore_from_data_dir(&environment, options, &fenced).map_err(Failure::failed)?
     } else {
         let Environment {
@@ -170,11 +181,16 @@ pub fn run(args: &RestoreArgs) -> Result<(), Failure> {
         } = &environment;
         restore(disk, index, &**entropy, options).map_err(Failure::failed)?
     };
-    print_result(args, &members, &restored);
+    print_result(args, more, &members, &restored);
     Ok(())
 }
 
-fn print_result(args: &RestoreArgs, members: &BTreeMap<u64, Peer>, restored: &Restored) {
+fn print_result(
+    args: &RestoreArgs,
+    more: &MoreArgs,
+    members: &BTreeMap<u64, Peer>,
+    restored: &Restored,
+) {
     if args.output == Output::Json {
         let dirs: BTreeMap<String, String> = restored
             .data_dirs
@@ -191,7 +207,7 @@ fn print_result(args: &RestoreArgs, members: &BTreeMap<u64, Peer>, restored: &Re
         });
         return say(&json.to_string());
     }
-    let source = match args.from_data_dir {
+    let source = match more.from_data_dir {
         Some(_) => "a node",
         None => "the backup",
     };
@@ -202,7 +218,7 @@ fn print_result(args: &RestoreArgs, members: &BTreeMap<u64, Peer>, restored: &Re
         restored.backed_up_at.index,
         restored.open_runs
     ));
-    if args.from_data_dir.is_some() {
+    if more.from_data_dir.is_some() {
         say("changes that the old cluster acknowledged without that node are missing");
     }
     say("the API keys are restored; add the options for TLS and access control if you use them");

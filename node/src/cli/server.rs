@@ -5,14 +5,15 @@ mod reload;
 mod security;
 mod stall;
 
-pub use security::{ClientCertificates, SecurityArgs};
+pub(crate) use security::ClientCertificates;
 
-use crate::cli::{Failure, wait_for_stop_signal};
+use crate::cli::{Failure, released, wait_for_stop_signal};
 use crate::config::{self, ConfigError};
 use crate::dynamic_config::ConfigFile;
 use crate::node::{Environment, Node, NodeOptions};
 use crate::shard::Seed;
 use crate::sizes::{DEFAULT_MEMORY_MIB, Sizes};
+use security::SecurityArgs;
 use std::collections::BTreeMap;
 use std::path::PathBuf;
 use std::time::Duration;
@@ -57,7 +58,7 @@ pub struct ServerArgs {
     #[arg(long, env = "STEADFAST_RAFT_ADDRESS", default_value = "0.0.0.0:7234",
           value_name = "HOST:PORT", value_parser = listen_address)]
     pub raft_address: String,
-    /// Serve the start page, health checks and metrics on this address
+    /// Serve the web page, the HTTP API, health checks and metrics on this address
     #[arg(long, env = "STEADFAST_HTTP_ADDRESS", default_value = "0.0.0.0:8233",
           value_name = "HOST:PORT", value_parser = listen_address)]
     pub http_address: String,
@@ -69,7 +70,7 @@ pub struct ServerArgs {
     #[arg(long, env = "STEADFAST_ADVERTISE_RAFT_ADDRESS", value_name = "HOST:PORT",
           value_parser = config::peer_address)]
     pub advertise_raft_address: Option<String>,
-    /// Show this gRPC address to clients on the start page, such as that of a proxy
+    /// Show this gRPC address to clients on the web page, such as that of a proxy
     #[arg(long, env = "STEADFAST_CLIENT_ADDRESS", value_name = "HOST:PORT",
           value_parser = config::peer_address)]
     pub client_address: Option<String>,
@@ -91,14 +92,6 @@ pub struct ServerArgs {
           default_value_t = DEFAULT_HEARTBEAT_MS,
           value_parser = clap::value_parser!(u64).range(HEARTBEAT_MS))]
     pub heartbeat_interval_ms: u64,
-    /// Size the caches and buffers for this much memory: at least 256, the same on each node
-    #[arg(long, env = "STEADFAST_MEMORY_MIB", value_name = "MIB",
-          default_value_t = DEFAULT_MEMORY_MIB, value_parser = config::memory_mib)]
-    pub memory_mib: u64,
-    /// Read Temporal's dynamic configuration from this YAML file, also when it changes. Give each node
-    /// the same file
-    #[arg(long, env = "STEADFAST_DYNAMIC_CONFIG_FILE", value_name = "FILE")]
-    pub dynamic_config_file: Option<PathBuf>,
     /// What a new cluster begins with
     #[command(flatten)]
     pub seed: SeedArgs,
@@ -110,8 +103,21 @@ pub struct ServerArgs {
     /// The `steadfast dev` process that this node must not outlive
     #[arg(long, hide = true)]
     pub dev_parent: Option<u32>,
+}
+
+/// More options of `steadfast server`.
+#[derive(Debug, Clone, clap::Args)]
+pub(crate) struct MoreArgs {
+    /// Size the caches and buffers for this much memory: at least 256, the same on each node
+    #[arg(long, env = "STEADFAST_MEMORY_MIB", value_name = "MIB",
+          default_value_t = DEFAULT_MEMORY_MIB, value_parser = config::memory_mib)]
+    memory_mib: u64,
+    /// Read Temporal's dynamic configuration from this YAML file, also when it changes. Give each node
+    /// the same file
+    #[arg(long, env = "STEADFAST_DYNAMIC_CONFIG_FILE", value_name = "FILE")]
+    dynamic_config_file: Option<PathBuf>,
     #[command(flatten)]
-    pub security: SecurityArgs,
+    security: SecurityArgs,
 }
 
 /// What the first bootstrap puts into the state; ignored by a cluster that exists.
@@ -265,6 +271,10 @@ pub(crate) fn is_loopback(address: &str) -> bool {
 
 /// Runs a node until SIGTERM, Ctrl-C or a fault.
 pub fn run(args: ServerArgs) -> Result<(), Failure> {
+    run_with(args, released::without_flags()?)
+}
+
+pub(super) fn run_with(args: ServerArgs, more: MoreArgs) -> Result<(), Failure> {
     let identity = args.identity()?;
     if let Some(parent) = args.dev_parent {
         end_with_parent(parent)?;
@@ -274,10 +284,10 @@ pub fn run(args: ServerArgs) -> Result<(), Failure> {
         tracing::debug!(%error, "cannot switch transparent huge pages off");
     }
     let audit_watchdog = Watchdog::default();
-    let config = args.dynamic_config_file.as_deref().map(ConfigFile::load);
+    let config = more.dynamic_config_file.as_deref().map(ConfigFile::load);
     let files = reload::Files {
         config: config.transpose()?,
-        security: args.security.load(&audit_watchdog)?,
+        security: more.security.load(&audit_watchdog)?,
         addresses: [
             identity.advertise_raft_address.clone(),
             identity.advertise_grpc_address.clone(),
@@ -297,7 +307,8 @@ pub fn run(args: ServerArgs) -> Result<(), Failure> {
         .enable_all()
         .build()
         .map_err(|error| Failure::failed(format!("cannot start the async runtime: {error}")))?;
-    let result = runtime.block_on(serve(args, identity, files, audit_watchdog));
+    let sizes = Sizes::of_memory(more.memory_mib);
+    let result = runtime.block_on(serve(args, sizes, identity, files, audit_watchdog));
     // Limits the wait, because a thread may hang in a system call.
     runtime.shutdown_timeout(Duration::from_millis(500));
     result
@@ -318,6 +329,7 @@ pub(crate) fn end_with_parent(parent: u32) -> Result<(), Failure> {
 
 async fn serve(
     args: ServerArgs,
+    sizes: Sizes,
     identity: Identity,
     files: reload::Files,
     audit_watchdog: Watchdog,
@@ -329,7 +341,6 @@ async fn serve(
     let id = identity.node_id;
     let asked = wait_for_stop_signal();
     tokio::pin!(asked);
-    let sizes = Sizes::of_memory(args.memory_mib);
     let mut environment = Environment::real_with(sizes).map_err(Failure::failed)?;
     environment.timing = Timing::of_heartbeat(Duration::from_millis(args.heartbeat_interval_ms));
     let start = Node::start_secured(node_options(args, identity), environment, security.clone());

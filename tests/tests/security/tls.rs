@@ -134,6 +134,10 @@ async fn options_that_would_leave_a_node_open_are_refused() {
             &[&tls, &at("--tls-client-ca", "ca.pem")],
             "needs --tls-client-auth",
         ),
+        (
+            &[&tls, "--access-control", &at("--jwt-keys", "ca.pem")],
+            "is not JSON with a list",
+        ),
         (&["--tls-client-auth=required"], "needs --tls-cert"),
         (&["--tls-cert=a", "--tls-key=b"], "--peer-tls-cert"),
         (&[&tls, &at("--tls-key", "client.key")], "does not belong"),

@@ -6,7 +6,8 @@ use arc_swap::ArcSwap;
 use http::Uri;
 use jsonwebtoken::DecodingKey;
 use serde_json::Value;
-use std::path::PathBuf;
+use std::fmt::Display;
+use std::path::{Path, PathBuf};
 use std::str::FromStr;
 use std::sync::Arc;
 use std::time::Duration;
@@ -47,25 +48,41 @@ impl FromStr for KeySource {
 }
 
 impl KeySource {
+    /// Reads the source if it is a file. A URL may fail for a while, so the start does not need it.
+    ///
+    /// # Errors
+    /// Says why the file is no set of keys.
+    pub fn check_file(&self) -> Result<(), String> {
+        match self {
+            Self::File(path) => read(path).map(drop),
+            Self::Url(_) => Ok(()),
+        }
+    }
+
     async fn fetch(&self) -> Result<Vec<Value>, String> {
-        let (place, text) = match self {
-            Self::File(path) => {
-                let text = config::read_text(path).map_err(|error| error.to_string())?;
-                (path.display().to_string(), text.into_bytes())
-            }
+        match self {
+            Self::File(path) => read(path),
             Self::Url(url) => {
                 let fetched = timeout(FETCH_LIMIT, get(url)).await;
                 let fetched = fetched.unwrap_or_else(|late| Err(late.into()));
                 let text = fetched.map_err(|error| format!("cannot fetch {url}: {error}"))?;
-                (url.to_string(), text)
+                parse(url, &text)
             }
-        };
-        let set = serde_json::from_slice(&text).unwrap_or(Value::Null);
-        match set["keys"].as_array() {
-            Some(keys) if keys.len() <= KEYS_MAX => Ok(keys.clone()),
-            Some(_) => Err(format!("{place} has more than {KEYS_MAX} keys")),
-            None => Err(format!("{place} is not JSON with a list `keys`")),
         }
+    }
+}
+
+fn read(path: &Path) -> Result<Vec<Value>, String> {
+    let text = config::read_text(path).map_err(|error| error.to_string())?;
+    parse(path.display(), text.as_bytes())
+}
+
+fn parse(place: impl Display, text: &[u8]) -> Result<Vec<Value>, String> {
+    let set = serde_json::from_slice(text).unwrap_or(Value::Null);
+    match set["keys"].as_array() {
+        Some(keys) if keys.len() <= KEYS_MAX => Ok(keys.clone()),
+        Some(_) => Err(format!("{place} has more than {KEYS_MAX} keys")),
+        None => Err(format!("{place} is not JSON with a list `keys`")),
     }
 }
 

@@ -96,6 +96,7 @@ async fn each_wrong_token_is_refused_with_its_cause() {
         (with("aud", Value::Null), "lacks the claim"),
         (with("iss", json!("others")), "another issuer"),
         (with("sub", json!(7)), "accepted"),
+        (with("sub", json!("")), "missing or empty"),
         (with("pad", json!("x".repeat(TOKEN_BYTES_MAX))), "64 KiB"),
         (Issuer::new("one").token(&good), "signature"),
         (headed(json!({"alg": "HS256", "kid": "one"})), "algorithm"),
@@ -151,4 +152,26 @@ async fn a_caller_that_leaves_does_not_stop_the_fetch_of_the_keys() {
     let (jwt, token) = (Jwt::new(options), issuer.token(&json!({"sub": "s"})));
     assert_eq!(grants(&jwt, &token).now_or_never(), None);
     assert_eq!(grants(&jwt, &token).await, Ok(Vec::new()));
+}
+
+#[tokio::test]
+async fn one_token_more_than_the_cache_holds_is_accepted_too() {
+    let issuer = Issuer::new("one");
+    let (_file, options) = trusting(&issuer);
+    let jwt = Jwt::new(options);
+    for number in 0..=CACHED_MAX {
+        let token = issuer.token(&json!({"sub": number.to_string()}));
+        assert_eq!(grants(&jwt, &token).await, Ok(Vec::new()));
+    }
+    assert!(jwt.checked.len() <= CACHED_MAX);
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_fetch_from_an_issuer_that_never_answers_ends() {
+    let silent = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
+    let url = format!("http://{}/keys", silent.local_addr().unwrap());
+    let (_file, mut options) = trusting(&Issuer::new("one"));
+    options.sources = vec![url.parse().unwrap()];
+    let error = Jwt::new(options).reload().await.unwrap_err();
+    assert!(error.starts_with("cannot fetch"), "{error}");
 }

@@ -15,11 +15,12 @@ use steadfast_storage::state::Backup;
 
 /// The folder of a backup that is being written or deleted.
 const INCOMPLETE: &str = "incomplete";
+const LOCK: &str = "SERIES.lock";
 const DAY_SECONDS: i64 = 24 * 3_600;
 
 /// Which backups of a series stay.
 #[derive(Debug, Clone, Copy, clap::Args)]
-pub struct Keep {
+pub(super) struct Keep {
     /// With --into: keep this many of the newest backups
     #[arg(long, env = "STEADFAST_KEEP_LAST", default_value_t = 7, value_name = "N",
           value_parser = clap::value_parser!(u16).range(1..))]
@@ -69,7 +70,18 @@ pub(super) struct Series {
 
 impl Series {
     pub(super) fn lock(dir: &Path) -> Result<Self, Failure> {
-        let lock = create_private(dir).and_then(|()| File::create(dir.join("SERIES.lock")));
+        // The other series may delete that folder.
+        let whole = std::path::absolute(dir).map_err(|error| failure(dir, error))?;
+        let is_backup = |path: &&Path| {
+            let name = path.file_name().and_then(|name| name.to_str());
+            name.is_some_and(|name| name == INCOMPLETE || time_of(name).is_some())
+                && path.with_file_name(LOCK).exists()
+        };
+        if let Some(backup) = whole.ancestors().find(is_backup) {
+            let why = "this is a backup of a series; give the series' folder, or one outside it";
+            return Err(failure(backup, why));
+        }
+        let lock = create_private(dir).and_then(|()| File::create(dir.join(LOCK)));
         let lock = lock.map_err(|error| failure(dir, error))?;
         lock.try_lock()
             .map_err(|_| failure(dir, "another backup is writing to it"))?;
@@ -127,6 +139,25 @@ impl Series {
     }
 }
 
+/// Refuses the folder of a series where one backup is needed, and names the newest.
+pub(in crate::cli) fn refuse_series(dir: &Path) -> Result<(), Failure> {
+    if !dir.join(LOCK).exists() || dir.join(ORIGIN).exists() {
+        return Ok(());
+    }
+    let entries = fs::read_dir(dir).map_err(|error| failure(dir, error))?;
+    let times = entries
+        .flatten()
+        .filter_map(|entry| time_of(entry.file_name().to_str()?));
+    let why = match times.max().map(|time| dir.join(name(time))) {
+        Some(newest) => format!(
+            "this is a series; give one of its backups, such as the newest: {}",
+            newest.display()
+        ),
+        None => "this series has no complete backup".to_owned(),
+    };
+    Err(failure(dir, why))
+}
+
 /// A backup holds all payloads, so only its owner may enter the folder.
 pub(super) fn create_private(dir: &Path) -> io::Result<()> {
     DirBuilder::new().recursive(true).mode(0o700).create(dir)
@@ -181,6 +212,20 @@ mod tests {
         let kept: Vec<String> = keep.of(&times).into_iter().map(name).collect();
         let expected = ["13T12", "20T12", "22T12", "23T00", "23T12"];
         assert_eq!(kept, expected.map(|at| format!("2026-12-{at}-00-00Z")));
+    }
+
+    #[test]
+    fn a_series_and_its_backups_are_not_taken_for_each_other() {
+        let dir = tempfile::tempdir().unwrap();
+        refuse_series(dir.path()).unwrap();
+        drop(Series::lock(dir.path()).unwrap());
+        let newest = dir.path().join(name(2_000));
+        fs::create_dir(dir.path().join(name(1_000))).unwrap();
+        fs::create_dir(&newest).unwrap();
+        let error = refuse_series(dir.path()).unwrap_err().to_string();
+        assert!(error.ends_with(newest.to_str().unwrap()), "{error}");
+        assert!(Series::lock(&newest.join("inner")).is_err());
+        assert!(Series::lock(&dir.path().join("weekly")).is_ok());
     }
 
     #[test]

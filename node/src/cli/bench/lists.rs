@@ -1,6 +1,6 @@
 //! `steadfast bench --executions`: measures the first page of filtered lists of very many executions.
 
-use super::{BenchArgs, usage};
+use super::{BenchArgs, MoreArgs, usage};
 use crate::cli::Failure;
 use crate::cli::dev::file::DevFile;
 use futures::StreamExt;
@@ -61,10 +61,10 @@ struct Filled {
 
 /// Starts the executions. A start ends the last execution of the same id, so the number of ids is
 /// also the number of open executions.
-async fn fill(client: &RawClient, args: &BenchArgs) -> Result<Filled, Failure> {
+async fn fill(client: &RawClient, args: &BenchArgs, open: u32) -> Result<Filled, Failure> {
     let prefix = Uuid::new_v4().simple().to_string();
     let (clock, begun) = (Instant::now(), SystemTime::now());
-    let calls = (0..args.executions).map(|number| start(client, &prefix, number, args.open));
+    let calls = (0..args.executions).map(|number| start(client, &prefix, number, open));
     let mut calls = stream::iter(calls).buffer_unordered(AT_ONCE);
     while let Some(started) = calls.next().await {
         started?;
@@ -112,10 +112,11 @@ async fn find(client: &RawClient, executions: u32) -> Result<Option<Filled>, Fai
 pub(super) async fn run(
     client: &RawClient,
     args: &BenchArgs,
+    more: &MoreArgs,
     dev: Option<&DevFile>,
 ) -> Result<ListReport, Failure> {
     let executions = args.executions;
-    let earlier = match args.reuse {
+    let earlier = match more.reuse {
         true => find(client, executions).await?,
         false => None,
     };
@@ -125,7 +126,7 @@ pub(super) async fn run(
         took,
     } = match earlier {
         Some(earlier) => earlier,
-        None => fill(client, args).await?,
+        None => fill(client, args, more.open).await?,
     };
     usage::wait_until_idle(dev).await;
     let middle = |share: u32| {

@@ -20,8 +20,8 @@ const RETRY_PAUSE: Duration = Duration::from_millis(50);
 
 /// Starts and terminates the workflows, and prints their rate.
 #[expect(clippy::cast_precision_loss, reason = "figures for people")]
-pub(super) async fn run(client: RawClient, args: &BenchArgs) -> Result<(), Failure> {
-    let (count, begun) = (args.terminated, Instant::now());
+pub(super) async fn run(client: RawClient, args: &BenchArgs, count: u64) -> Result<(), Failure> {
+    let begun = Instant::now();
     stream::iter(0..count)
         .map(|number| add(&client, number as usize, args.payload_bytes as usize))
         .buffer_unordered(args.in_flight as usize)

@@ -6,7 +6,7 @@ use steadfast_proto::internal::admin::v1 as admin;
 
 /// What to do with quarantined executions.
 #[derive(Debug, Clone, clap::Subcommand)]
-pub enum QuarantineAction {
+pub(super) enum QuarantineAction {
     /// List the quarantined executions, with the reasons
     List,
     /// Let quarantined executions run again, after an upgrade that fixes the bug

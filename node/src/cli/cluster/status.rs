@@ -5,11 +5,18 @@ use super::{NodeAnswer, StatusAnswer};
 use crate::cli::{Failure, Output, say};
 use steadfast_proto::internal::admin::v1 as admin;
 
+/// The bytes that a node has of a snapshot, and the bytes that it needs; 0 without a snapshot.
+type Snapshot = (u64, u64);
+
 /// Prints the nodes and the verdict. Succeeds also if the cluster does not serve.
 pub(super) fn show(survey: &Survey, output: Output) -> Result<(), Failure> {
-    let (answer, verdict) = (answer_of(survey), survey.verdict().name());
+    let ((answer, snapshots), verdict) = (answer_of(survey), survey.verdict().name());
     if output == Output::Json {
         let mut json = serde_json::to_value(&answer).map_err(Failure::failed)?;
+        for (index, (received, needed)) in snapshots.into_iter().enumerate() {
+            json["nodes"][index]["snapshot_received_bytes"] = received.into();
+            json["nodes"][index]["snapshot_needed_bytes"] = needed.into();
+        }
         json["health"] = verdict.into();
         json["problems"] = survey.problems().into();
         say(&json.to_string());
@@ -36,19 +43,18 @@ pub(super) fn show(survey: &Survey, output: Output) -> Result<(), Failure> {
             node.newest_engine_version
         ));
     }
-    let transfers = answer.nodes.iter().filter_map(snapshot_line);
+    let transfers = answer.nodes.iter().zip(snapshots);
+    let transfers = transfers.filter_map(|(node, snapshot)| snapshot_line(node.id, snapshot));
     transfers.for_each(|line| say(&line));
     survey.problems().iter().for_each(|problem| say(problem));
     Ok(())
 }
 
 /// Describes the progress of a node that receives a snapshot.
-fn snapshot_line(node: &NodeAnswer) -> Option<String> {
-    let (received, needed) = (node.snapshot_received_bytes, node.snapshot_needed_bytes);
+fn snapshot_line(id: u64, (received, needed): Snapshot) -> Option<String> {
     let percent = received.saturating_mul(100).checked_div(needed)?;
     Some(format!(
-        "node {} receives a snapshot: {received} of {needed} bytes ({percent} %)",
-        node.id
+        "node {id} receives a snapshot: {received} of {needed} bytes ({percent} %)"
     ))
 }
 
@@ -93,10 +99,10 @@ fn leader(Report { status, health }: &Report) -> u64 {
 }
 
 /// Takes each node's progress from its own report, because no node knows that of the others.
-fn answer_of(survey: &Survey) -> StatusAnswer {
+fn answer_of(survey: &Survey) -> (StatusAnswer, Vec<Snapshot>) {
     let (status, leader) = (&survey.witness().status, leader(survey.witness()));
     let id_of = |node: &admin::NodeStatus| node.member.as_ref().map_or(0, |member| member.id);
-    let mut nodes = Vec::new();
+    let (mut nodes, mut snapshots) = (Vec::new(), Vec::new());
     for node in &status.nodes {
         let id = id_of(node);
         let report = survey.reports().find(|report| report.status.node_id == id);
@@ -114,17 +120,17 @@ fn answer_of(survey: &Survey) -> StatusAnswer {
             reachable: own.is_some(),
             version: node.version.clone(),
             newest_engine_version: node.newest_engine_version,
-            snapshot_received_bytes: node.snapshot_received_bytes,
-            snapshot_needed_bytes: node.snapshot_needed_bytes,
         });
+        snapshots.push((node.snapshot_received_bytes, node.snapshot_needed_bytes));
     }
-    StatusAnswer {
+    let answer = StatusAnswer {
         cluster_id: status.cluster_id.clone(),
         leader,
         term: status.term,
         engine_version: status.engine_version,
         nodes,
-    }
+    };
+    (answer, snapshots)
 }
 
 #[cfg(test)]
@@ -133,14 +139,8 @@ mod tests {
 
     #[test]
     fn only_a_node_that_receives_a_snapshot_gets_a_line() {
-        let older = serde_json::json!({
-            "id": 3, "role": "learner", "applied": 0, "committed": 0, "reachable": true,
-            "version": "0.1.0", "newest_engine_version": 2,
-        });
-        let mut node: NodeAnswer = serde_json::from_value(older).unwrap();
-        assert_eq!(snapshot_line(&node), None);
-        (node.snapshot_received_bytes, node.snapshot_needed_bytes) = (50, 200);
+        assert_eq!(snapshot_line(3, (0, 0)), None);
         let line = "node 3 receives a snapshot: 50 of 200 bytes (25 %)";
-        assert_eq!(snapshot_line(&node).as_deref(), Some(line));
+        assert_eq!(snapshot_line(3, (50, 200)).as_deref(), Some(line));
     }
 }

@@ -35,8 +35,6 @@ pub struct ChildSpec {
     pub members: String,
     /// The value of `--client-address`: the address of the proxy.
     pub client_address: String,
-    /// The value of `--memory-mib`.
-    pub memory_mib: u64,
     /// The initial settings of a new cluster.
     pub seed: SeedArgs,
     /// More options, such as `--log-level` and `--tls-dir`.
@@ -137,7 +135,6 @@ fn command(spec: &ChildSpec) -> std::io::Result<Command> {
         .args(["--http-address", &node.http])
         .args(["--client-address", &spec.client_address])
         .args(["--initial-members", &spec.members])
-        .args(["--memory-mib", &spec.memory_mib.to_string()])
         .args(["--dev-parent", &std::process::id().to_string()])
         .args(&spec.log_options);
     for namespace in &spec.seed.namespace {

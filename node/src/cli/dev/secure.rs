@@ -12,7 +12,7 @@ const HOST: &str = "127.0.0.1";
 
 /// The options of `steadfast dev` for TLS and access control.
 #[derive(Debug, Clone, Default, clap::Args)]
-pub struct SecureArgs {
+pub(super) struct SecureArgs {
     /// Use TLS, with certificates in the data directory, and print the variables for clients
     #[arg(long, env = "STEADFAST_TLS")]
     tls: bool,

@@ -11,7 +11,7 @@ use steadfast_raft::Watchdog;
 
 /// Whether clients need a certificate.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, clap::ValueEnum)]
-pub enum ClientCertificates {
+pub(crate) enum ClientCertificates {
     #[default]
     Off,
     /// A certificate that a client shows must be valid.
@@ -31,7 +31,7 @@ enum AllowPlaintext {
 /// The files are read again every five seconds, and on SIGHUP.
 #[derive(Debug, Clone, clap::Args)]
 #[command(next_help_heading = "TLS and access control")]
-pub struct SecurityArgs {
+pub(super) struct SecurityArgs {
     /// Use TLS with a node's folder of `steadfast certs`; the options below replace single files
     #[arg(long, env = "STEADFAST_TLS_DIR", value_name = "DIR")]
     tls_dir: Option<PathBuf>,
@@ -103,6 +103,14 @@ pub struct SecurityArgs {
     /// Append a line of JSON to this file for each change and each refused call; - for standard output
     #[arg(long, env = "STEADFAST_AUDIT_LOG", value_name = "FILE")]
     audit_log: Option<PathBuf>,
+    /// Also serve the web page and the HTTP API under these names; `*.NAME` covers all below NAME.
+    /// Not needed with --access-control
+    #[arg(long, env = "STEADFAST_HTTP_ALLOWED_HOSTS", value_delimiter = ',', value_name = "NAME",
+          value_parser = crate::http::host_pattern)]
+    http_allowed_hosts: Vec<String>,
+    /// Serve only health checks and metrics at the HTTP port, without the web page and the HTTP API
+    #[arg(long, env = "STEADFAST_HTTP_MONITORING_ONLY")]
+    http_monitoring_only: bool,
 }
 
 fn regex(text: &str) -> Result<Regex, String> {
@@ -133,7 +141,13 @@ impl SecurityArgs {
             })
         });
         let audit = audit.transpose()?;
-        Ok(Security { tls, access, audit })
+        Ok(Security {
+            tls,
+            access,
+            audit,
+            http_allowed_hosts: self.http_allowed_hosts.clone(),
+            http_monitoring_only: self.http_monitoring_only,
+        })
     }
 
     fn tls_files(&self) -> Result<Option<TlsFiles>, Failure> {
@@ -213,6 +227,8 @@ impl SecurityArgs {
         if !has_jwt && admin_keys.as_ref().is_none_or(AdminKeys::is_empty) {
             tracing::warn!("no key is in --admin-key-file, so only stored API keys are accepted");
         }
+        let files = self.jwt_keys.iter().try_for_each(KeySource::check_file);
+        files.map_err(Failure::Usage)?;
         let jwt = has_jwt.then(|| JwtOptions {
             sources: self.jwt_keys.clone(),
             audience: self.jwt_audience.clone(),

@@ -26,15 +26,19 @@ mod operator_service;
 mod oversize;
 mod page;
 mod quarantine;
+mod reflection;
 mod route;
 mod rpc;
 mod scaling;
 mod schedule;
 mod service;
+mod services;
 mod stack;
 mod status;
 mod system;
 mod task_queue;
+mod task_queue_list;
+mod test_service;
 mod token;
 mod unimplemented;
 mod update;
@@ -50,11 +54,11 @@ mod workflow_task;
 pub use stack::fuzz;
 
 pub use admin::{Admin, AdminError, BackupStream};
+pub(crate) use services::Services;
 pub(crate) use stack::bearer;
 
-use self::admin::AdminApi;
 use self::service::Handlers;
-use crate::access::{Callers, Security};
+use crate::access::Security;
 use crate::matching::{QueueRates, SeenPoller};
 use crate::shard::{Class, Poll, Polled, Shard, View};
 use bytes::Bytes;
@@ -70,8 +74,6 @@ use steadfast_engine::rules::Rule;
 use steadfast_engine::tables::Limits;
 use steadfast_engine::{Mutation, Reply};
 use steadfast_net::Listener;
-use steadfast_proto::internal::admin::v1::admin_service_server::AdminServiceServer;
-use steadfast_proto::services::{OperatorServer, WorkflowServer};
 use steadfast_proto::temporal::common::v1::WorkerVersionCapabilities;
 use steadfast_proto::temporal::enums::v1::NamespaceState;
 use steadfast_proto::temporal::operatorservice::v1::operator_service_server::OperatorService;
@@ -79,9 +81,6 @@ use steadfast_proto::temporal::taskqueue::v1::PollerInfo;
 use steadfast_proto::temporal::workflowservice::v1::workflow_service_server::WorkflowService;
 use tokio::time::Instant;
 use tonic::Status;
-use tonic::codec::CompressionEncoding;
-use tonic::service::Routes;
-use tonic::transport::Server;
 
 /// The version of Temporal's server that this server reports to clients.
 pub const SERVER_VERSION: &str = "1.32.0";
@@ -90,22 +89,9 @@ pub const MESSAGE_BYTES_MAX: usize = 4 * 1024 * 1024;
 /// Limit of concurrent calls on a connection. Workers hold a few polls each, and other nodes forward
 /// theirs.
 pub(crate) const STREAMS_MAX: u32 = 10_000;
-/// Limit of streams that a client has reset before the server accepted them. A worker cancels its
-/// polls in bulk when it stops.
-const RESET_STREAMS_MAX: usize = 2_000;
-/// Each service on the port accepts and sends this compression, because a client uses the same
-/// options for all of them.
-const GZIP: CompressionEncoding = CompressionEncoding::Gzip;
-/// A connection is asked to end after this, so that clients spread again over nodes that came back.
-/// Its calls finish, however long they take. With a grace period, tonic would send no GOAWAY.
-const CONNECTION_AGE: Duration = Duration::from_secs(300);
 /// Limit of headers in bytes. Errors travel as headers and may hold long stack traces: HTTP/2's
 /// usual 16 KiB would lose the answer.
 pub(crate) const HEADER_BYTES_MAX: u32 = 1024 * 1024;
-/// A silent client gets a ping after this time. Its connection is closed if the answer takes longer
-/// than [`KEEP_ALIVE_ANSWER`].
-const KEEP_ALIVE: Duration = Duration::from_secs(60);
-const KEEP_ALIVE_ANSWER: Duration = Duration::from_secs(20);
 
 /// Why the gRPC port stopped being served.
 #[derive(Debug, thiserror::Error)]
@@ -128,64 +114,8 @@ pub async fn serve(
     listener: impl Into<Listener>,
     shutdown: impl Future<Output = ()>,
 ) -> Result<(), ServeError> {
-    let security = Security::default();
-    serve_secured(shard, admin, listener.into(), security, None, shutdown).await
-}
-
-/// As [`serve`], on a node with TLS, access control or an audit log.
-pub(crate) async fn serve_secured(
-    shard: Shard,
-    admin: Arc<dyn Admin>,
-    listener: Listener,
-    security: Security,
-    callers: Option<Arc<Callers>>,
-    shutdown: impl Future<Output = ()>,
-) -> Result<(), ServeError> {
-    let api = Arc::new(Api::new(shard));
-    let service = Arc::new(Handlers(api.clone()));
-    let workflow = WorkflowServer::new(service.clone(), MESSAGE_BYTES_MAX);
-    let operator = OperatorServer::new(service, MESSAGE_BYTES_MAX);
-    let admin = AdminServiceServer::new(AdminApi {
-        api: api.clone(),
-        admin,
-    })
-    .accept_compressed(GZIP)
-    .send_compressed(GZIP);
-    let (reporter, health) = tonic_health::server::health_reporter();
-    let health = health.accept_compressed(GZIP).send_compressed(GZIP);
-    health::report_status(&reporter, false).await;
-    let watch = health::watch(&api.shard, &reporter);
-    let shutdown = async {
-        shutdown.await;
-        health::end_watches(reporter.clone()).await;
-    };
-    let reflection = || {
-        tonic_reflection::server::Builder::configure()
-            .register_encoded_file_descriptor_set(steadfast_proto::TEMPORAL_DESCRIPTORS)
-            .register_encoded_file_descriptor_set(tonic_health::pb::FILE_DESCRIPTOR_SET)
-    };
-    let (v1, v1alpha) = (reflection().build_v1()?, reflection().build_v1alpha()?);
-    let handlers = Routes::new(health)
-        .add_service(v1.accept_compressed(GZIP).send_compressed(GZIP))
-        .add_service(v1alpha.accept_compressed(GZIP).send_compressed(GZIP))
-        .add_service(admin)
-        .add_service(operator)
-        .add_service(workflow);
-    let stack = stack::build(&api, &security, callers, handlers);
-    let served = Server::builder()
-        .http2_keepalive_interval(Some(KEEP_ALIVE))
-        .http2_keepalive_timeout(Some(KEEP_ALIVE_ANSWER))
-        .max_connection_age(CONNECTION_AGE)
-        .http2_max_header_list_size(HEADER_BYTES_MAX)
-        .max_concurrent_streams(Some(STREAMS_MAX))
-        .http2_max_pending_accept_reset_streams(Some(RESET_STREAMS_MAX))
-        .initial_stream_window_size(Some(1024 * 1024))
-        .initial_connection_window_size(Some(16 * 1024 * 1024))
-        .serve_with_incoming_shutdown(stack, listener.incoming(), shutdown);
-    tokio::select! {
-        served = served => Ok(served?),
-        never = watch => match never {},
-    }
+    let services = Services::new(shard, admin, &Security::default(), None).await;
+    services.serve(listener.into(), shutdown).await
 }
 
 /// Returns the services of a node without a port and without forwarding. For a simulation, whose

@@ -1,11 +1,14 @@
-//! The HTTP address of a node: a start page, health, metrics, and the leader.
+//! The HTTP address of a node: the web page, the HTTP API, health, metrics, and the leader.
 
 mod guard;
 mod leader_probe;
-mod start_page;
+mod other_sites;
+mod web;
 
 pub use leader_probe::LeaderProbe;
-pub use start_page::StartPage;
+pub(crate) use other_sites::host_pattern;
+pub use web::StartPage;
+pub(crate) use web::Web;
 
 use crate::access::Callers;
 use crate::telemetry::Page;
@@ -92,7 +95,7 @@ pub async fn serve(
     stop: CancellationToken,
 ) -> io::Result<()> {
     let pages = Pages::default();
-    pages.open(health, start, None, Watchdog::current());
+    pages.open(health, Web::of_status(start), None, Watchdog::current());
     pages.serve(listener.into(), stop).await
 }
 
@@ -104,21 +107,21 @@ impl Pages {
     pub(crate) fn open(
         &self,
         health: Arc<dyn Health>,
-        start: StartPage,
+        web: Web,
         callers: Option<Arc<Callers>>,
         watchdog: Watchdog,
     ) {
-        let grpc_address = start.client_address.clone();
+        let grpc_address = web.options.client_address.clone();
         let pages = Router::new()
             .fallback(|headers: HeaderMap| async move { not_found(&headers, &grpc_address) })
-            .route("/", get(start_page::show).with_state(start))
             .route("/health/ready", get(ready))
             .route("/leader", get(leader))
             .route(OWN_ANSWER, get(own))
             .route("/metrics", get(metrics))
             .layer(from_fn_with_state(callers, guard::guard))
-            .layer(from_fn_with_state(watchdog, catch_panic))
-            .with_state(health);
+            .with_state(health)
+            .merge(web.router())
+            .layer(from_fn_with_state(watchdog, catch_panic));
         self.0.get_or_init(|| pages);
     }
 
@@ -134,11 +137,13 @@ impl Pages {
 async fn dispatch(
     State(pages): State<Pages>,
     ConnectInfo(Remote(origin)): ConnectInfo<Remote>,
-    request: Request,
+    mut request: Request,
 ) -> Response {
     if let Some(refusal) = guard::refuse_plaintext(&origin) {
         return refusal;
     }
+    // The layers of the API look for the connection here.
+    request.extensions_mut().insert(origin);
     match (request.uri().path(), pages.0.get()) {
         ("/health/live", _) => "live\n".into_response(),
         (_, Some(pages)) => pages.clone().oneshot(request).await.into_response(),

@@ -5,18 +5,20 @@ mod backup;
 mod begin;
 mod embedded;
 mod health;
+mod memory_disk;
 mod threads;
 
 use crate::access::{Callers, Security};
-use crate::api::{self, Admin};
+use crate::api::{Admin, Services};
 use crate::clock::{Clock, RealClock};
 use crate::entropy::{Entropy, OsEntropy};
-use crate::http::{Pages, StartPage};
+use crate::http::{Pages, Web};
 use crate::open_files::{self, ConnectionLimits, Ports};
 use crate::shard::{Seed, Shard, ShardParts, StateRecord};
 use crate::sizes::Sizes;
 use admin::NodeAdmin;
 use begin::{MemberSetup, become_member, check_engine_version, check_vote};
+use futures::future::{FutureExt, ready};
 use health::NodeHealth;
 use std::collections::BTreeMap;
 use std::io;
@@ -69,7 +71,7 @@ pub struct NodeOptions {
     pub advertise_raft_address: String,
     /// The HTTP address that others use to reach this node; empty for the bound address.
     pub advertise_http_address: String,
-    /// The gRPC address that the start page shows; empty for the address of this node.
+    /// The gRPC address that the web page shows; empty for the address of this node.
     pub client_address: String,
     /// The members of a new cluster, with their Raft addresses; empty to wait until a cluster adds this node.
     pub initial_members: BTreeMap<u64, String>,
@@ -219,14 +221,24 @@ impl Node {
     }
 
     /// As [`Node::start_with`], with TLS, access control or an audit log.
+    pub async fn start_secured(
+        options: NodeOptions,
+        environment: Environment,
+        security: Security,
+    ) -> Result<Node, StartError> {
+        Self::start_closed(options, environment, security, ready(())).await
+    }
+
+    /// As [`Node::start_secured`], but clients get no answer before `opened` has resolved.
     #[expect(
         clippy::too_many_lines,
         reason = "the order of the start, to be read top to bottom"
     )]
-    pub async fn start_secured(
+    pub(crate) async fn start_closed(
         options: NodeOptions,
         mut environment: Environment,
         security: Security,
+        opened: impl Future<Output = ()> + Clone + Send + 'static,
     ) -> Result<Node, StartError> {
         // 1. Ports: the most likely failure, and the cheapest to detect.
         let limits = ConnectionLimits::of(open_files::limit());
@@ -262,6 +274,7 @@ impl Node {
         let pages = Pages::default();
         let http = http_listener.map(|listener| {
             let served = pages.clone().serve(listener, ended.clone());
+            let served = opened.clone().then(|()| served);
             AbortOnDropHandle::new(Watchdog::default().task("HTTP port", served))
         });
 
@@ -346,25 +359,26 @@ impl Node {
         let cluster_name = options.cluster_name.clone();
         let admin = NodeAdmin::new(cluster_name, shard.clone(), raft.clone());
         let admin: Arc<dyn Admin> = Arc::new(admin);
-        let start = StartPage {
-            admin: admin.clone(),
-            client_address: client_address(&options, raft.peer()),
-        };
         let callers = security.access.clone();
         let callers =
             callers.map(|it| Arc::new(Callers::new(it, shard.clone(), security.dialer())));
-        if let Some(http) = http {
-            let health = NodeHealth::new(raft.clone(), shard.clone(), counters, ports, &security);
-            pages.open(Arc::new(health), start, callers.clone(), watchdog.clone());
-            let served = async { http.await.map_err(io::Error::other)? };
-            tasks.push(watchdog.task("HTTP port", fail_on_error(served)));
+        let mut grpc = None;
+        if grpc_listener.is_some() || http.is_some() {
+            let services = Services::new(shard.clone(), admin, &security, callers.clone()).await;
+            if let Some(http) = http {
+                let health =
+                    NodeHealth::new(raft.clone(), shard.clone(), counters, ports, &security);
+                let address = client_address(&options, raft.peer());
+                let web = Web::of_node(&services.stack, &shard, raft.peer(), address, &security);
+                pages.open(Arc::new(health), web, callers, watchdog.clone());
+                let served = async { http.await.map_err(io::Error::other)? };
+                tasks.push(watchdog.task("HTTP port", fail_on_error(served)));
+            }
+            grpc = grpc_listener.map(|listener| {
+                let served = services.serve(listener, closing.clone().cancelled_owned());
+                watchdog.task("gRPC port", opened.then(|()| fail_on_error(served)))
+            });
         }
-        let grpc = grpc_listener.map(|listener| {
-            let closed = closing.clone().cancelled_owned();
-            let served =
-                api::serve_secured(shard.clone(), admin, listener, security, callers, closed);
-            watchdog.task("gRPC port", fail_on_error(served))
-        });
         Ok(Node {
             shard,
             raft,

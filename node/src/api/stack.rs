@@ -33,11 +33,11 @@ use super::rpc::Rpc;
 use crate::access::{Caller, Callers, Reserved, Security};
 use bytes::Bytes;
 use futures::future::BoxFuture;
-use http::{Request, Response, request};
-use std::convert::Infallible;
+use http::{Response, request};
 use std::sync::atomic::AtomicBool;
 use std::sync::{Arc, OnceLock};
 use std::task::{Context, Poll};
+use steadfast_gateway::Stack;
 use tokio::time::Instant;
 use tonic::Status;
 use tonic::body::Body;
@@ -45,9 +45,6 @@ use tonic::service::Routes;
 use tower::layer::layer_fn;
 use tower::util::BoxCloneSyncService;
 use tower::{Layer, Service, ServiceBuilder};
-
-/// All layers around the handlers. It takes requests in gRPC's form, from any transport.
-pub(crate) type Stack = BoxCloneSyncService<Request<Body>, Response<Body>, Infallible>;
 
 type Answer = Result<Response<Body>, Status>;
 

@@ -128,9 +128,12 @@ async fn the_http_port_tells_a_stranger_only_whether_the_node_serves() {
         secured.key(1, "own:admin").await,
         secured.key(1, "temporal-system:read").await,
     );
-    for path in ["/", "/metrics"] {
-        for (key, code) in [("", 401), (&*own, 403), (&*reader, 200)] {
-            assert_eq!(secured.page(1, path, key).await.unwrap().0, code, "{path}");
+    let address = &secured.cluster.addresses(1).raft;
+    for (path, codes) in [("/", [401, 200, 200]), ("/metrics", [401, 403, 200])] {
+        for (key, code) in ["", &own, &reader].into_iter().zip(codes) {
+            let (answered, page) = secured.page(1, path, key).await.unwrap();
+            assert_eq!(answered, code, "{path}");
+            assert!(key == reader || !page.contains(address), "{page}");
         }
     }
     let (_, leader) = secured.page(1, "/leader", "").await.unwrap();

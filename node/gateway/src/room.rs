@@ -3,7 +3,7 @@
 use crate::schema;
 use axum::body::Body;
 use bytes::Bytes;
-use http_body_util::BodyExt;
+use http_body_util::{BodyExt, Limited};
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
@@ -13,6 +13,9 @@ use tonic::Status;
 const BODY_BYTES_MAX: usize = 4 << 20;
 /// A client that stops sending must not keep its room.
 const BODY_TIME_MAX: Duration = Duration::from_secs(60);
+/// Limits what the node reads of a refused body, and for how long.
+const DISCARDED_BYTES_MAX: usize = 4 * BODY_BYTES_MAX;
+const DISCARD_TIME_MAX: Duration = Duration::from_secs(5);
 /// Limits all bodies that arrive or wait for their conversion.
 const REQUESTS_BYTES_MAX: usize = 32 << 20;
 /// Limits all answers that wait for their clients.
@@ -56,7 +59,7 @@ impl Room {
         }
     }
 
-    pub(crate) async fn receive(&self, body: Body) -> Result<Bytes, Status> {
+    pub(crate) async fn receive(&self, body: &mut Body) -> Result<Bytes, Status> {
         let received = tokio::time::timeout(BODY_TIME_MAX, self.collect(body)).await;
         received.map_err(|_| {
             let seconds = BODY_TIME_MAX.as_secs();
@@ -65,7 +68,7 @@ impl Room {
     }
 
     /// Takes room as the bytes arrive, so an announced length alone holds none.
-    async fn collect(&self, mut body: Body) -> Result<Bytes, Status> {
+    async fn collect(&self, body: &mut Body) -> Result<Bytes, Status> {
         let (mut bytes, mut room, mut allowed) = (Vec::new(), Vec::new(), SMALL_BYTES);
         while let Some(frame) = body.frame().await {
             let frame = frame.map_err(|error| {
@@ -120,6 +123,14 @@ impl Room {
             Err(_) => Status::unavailable("the node stops"),
         })
     }
+}
+
+/// Reads the rest of a refused body. Else the connection is reset, and a client that still sends
+/// never sees the refusal.
+pub(crate) async fn discard(body: Body) {
+    let mut body = Limited::new(body, DISCARDED_BYTES_MAX);
+    let rest = async { while let Some(Ok(_)) = body.frame().await {} };
+    tokio::time::timeout(DISCARD_TIME_MAX, rest).await.ok();
 }
 
 fn take(

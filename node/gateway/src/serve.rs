@@ -6,7 +6,7 @@ use crate::format::Format;
 use crate::from_json::{Encoder, ReadError};
 use crate::json_text::Json;
 use crate::payload::Payloads;
-use crate::room::Room;
+use crate::room::{Room, discard};
 use crate::routes::Route;
 use crate::to_json::to_text;
 use crate::{parameters, status};
@@ -28,13 +28,19 @@ pub(crate) struct Gateway {
 }
 
 pub(crate) async fn serve(State(gateway): State<Gateway>, request: Request) -> Response {
-    let (head, body) = request.into_parts();
-    let format = Format::of_answer(&head);
+    let (head, mut body) = request.into_parts();
+    let response = answer_request(&gateway, &head, &mut body).await;
+    discard(body).await;
+    response
+}
+
+async fn answer_request(gateway: &Gateway, head: &Parts, body: &mut Body) -> Response {
+    let format = Format::of_answer(head);
     let route = match Route::find(&head.method, head.uri.path()) {
         Ok(route) => route,
         Err(status) => return refuse(&status, format),
     };
-    let payloads = match Format::of_body(&head) {
+    let payloads = match Format::of_body(head) {
         Some(format) => format.payloads,
         None if head.method == Method::GET => Payloads::Short,
         None => {
@@ -42,7 +48,7 @@ pub(crate) async fn serve(State(gateway): State<Gateway>, request: Request) -> R
             return (StatusCode::UNSUPPORTED_MEDIA_TYPE, refusal).into_response();
         }
     };
-    let outcome = gateway.call(route, &head, body, payloads).await;
+    let outcome = gateway.call(route, head, body, payloads).await;
     let answer = gateway.answer(route, outcome, format).await;
     answer.unwrap_or_else(|status| refuse(&status, format))
 }
@@ -52,7 +58,7 @@ impl Gateway {
         &self,
         route: &'static Route,
         head: &Parts,
-        body: Body,
+        body: &mut Body,
         payloads: Payloads,
     ) -> Result<Bytes, Status> {
         let call = Call::new(&head.headers)?;

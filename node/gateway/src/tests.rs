@@ -172,6 +172,13 @@ async fn stalled_bodies_fill_their_room_and_hold_up_no_small_request() {
 }
 
 #[tokio::test]
+async fn a_body_without_an_end_is_refused() {
+    let chunks = stream::repeat(Ok::<_, Infallible>(Bytes::from(vec![b' '; 1 << 20])));
+    let sent = request("POST", SIGNAL, Body::from_stream(chunks));
+    assert_eq!(send(&router(stack(()).0), sent).await.0, 400);
+}
+
+#[tokio::test]
 async fn unread_answers_fill_their_room() {
     let data = "1".repeat((4 << 20) - r#"{"queryResult":[]}"#.len());
     let router = answering(&data);

@@ -41,11 +41,7 @@ pub fn to_json(
 }
 
 /// Returns compact JSON. Short payloads keep their numbers and the order of their keys.
-pub(crate) fn to_text(
-    name: &str,
-    encoded: &[u8],
-    payloads: Payloads,
-) -> Result<Vec<u8>, JsonError> {
+pub fn to_text(name: &str, encoded: &[u8], payloads: Payloads) -> Result<Vec<u8>, JsonError> {
     let mut writer = Writer {
         out: Vec::new(),
         payloads,

@@ -21,6 +21,9 @@ async fn an_operator_founds_uses_changes_and_restores_a_cluster() -> Result<(), 
     client().start("Order", "order-17", "orders", &[]).await?;
 
     get_pages(&terminal.hosts[1].http).await?;
+    for command in commands(Scene::HttpApi) {
+        terminal.run(&command);
+    }
     operate(&terminal);
     change_members(&terminal);
     drop(nodes);

@@ -17,6 +17,7 @@ pub(crate) enum Scene {
     Found,
     Proxy,
     Http,
+    HttpApi,
     Operate,
     Release,
     Temporal,
@@ -42,6 +43,7 @@ const RUN: &[(&str, Scene)] = &[
     ("steadfast certs", Scene::Certificates),
     ("steadfast server --tls-dir", Scene::Secure),
     ("steadfast key", Scene::Keys),
+    ("steadfast server start-dev --help", Scene::Operate),
     ("steadfast server --node-id 4", Scene::Join),
     ("steadfast server", Scene::Found),
     ("steadfast proxy", Scene::Proxy),
@@ -54,6 +56,7 @@ const RUN: &[(&str, Scene)] = &[
         Scene::Release,
     ),
     ("steadfast cluster", Scene::Operate),
+    ("steadfast task-queue", Scene::Operate),
     ("steadfast backup", Scene::Operate),
     ("steadfast verify-backup", Scene::Operate),
     ("steadfast completions", Scene::Operate),
@@ -64,11 +67,13 @@ const RUN: &[(&str, Scene)] = &[
     ("steadfast restore", Scene::Restore),
     ("temporal", Scene::Temporal),
     ("GET", Scene::Http),
+    ("curl", Scene::HttpApi),
 ];
 
 /// Names of commands that need arguments.
 const NAMED: &[&str] = &[
     "steadfast server",
+    "steadfast server start-dev",
     "steadfast certs",
     "steadfast proxy",
     "steadfast inspect",

@@ -1,8 +1,10 @@
 //! The clocks of a node, which tests replace, and cluster time, which is derived from them.
 
 mod cluster_time;
+mod virtual_clock;
 
 pub use cluster_time::ClusterTime;
+pub use virtual_clock::VirtualClock;
 
 use std::fmt::Debug;
 use std::time::{Duration, Instant, SystemTime};

@@ -25,6 +25,8 @@ pub mod restore;
 pub mod shard;
 pub mod sizes;
 pub mod telemetry;
+#[cfg_attr(not(feature = "cli"), expect(dead_code, reason = "a command starts it"))]
+mod time_skipping;
 mod timers;
 pub mod updates;
 mod workers;

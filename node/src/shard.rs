@@ -26,6 +26,7 @@ mod lost_tasks;
 mod mark;
 mod metrics;
 mod office;
+mod overview;
 mod parts;
 mod pending;
 mod poll;
@@ -41,7 +42,7 @@ mod work_metrics;
 mod worker_polls;
 
 pub use apply::Machine;
-pub use embedded::LeaderLoad;
+pub use embedded::{LeaderLoad, look_twice};
 pub use exchange::Exchange;
 pub use forwarded::ForwardedPoll;
 #[cfg(feature = "cli")]
@@ -131,6 +132,8 @@ pub(crate) struct Core {
     polls: AtomicU64,
     /// Counts calls that wait for a run or an update to change.
     standing: embedded::WaitingCalls,
+    /// Only a test server has this.
+    time_skipping: OnceLock<crate::time_skipping::TimeSkipping>,
     applied: watch::Sender<u64>,
     /// Changes when an API key is revoked.
     revocations: watch::Sender<()>,
@@ -142,6 +145,7 @@ pub(crate) struct Core {
     /// The newest engine version that this node knows.
     engine_version: u32,
     versions: versions::Versions,
+    overview: overview::Overview,
     /// Cancelled when all polls must end with empty answers.
     ending: CancellationToken,
     /// Cancelled when the loops must end.
@@ -183,6 +187,7 @@ impl Shard {
             sequence: AtomicU64::new(0),
             polls: AtomicU64::new(0),
             standing: embedded::WaitingCalls::default(),
+            time_skipping: OnceLock::new(),
             applied: watch::Sender::new(applied),
             revocations: watch::Sender::new(()),
             disk_low: AtomicBool::new(false),
@@ -191,6 +196,7 @@ impl Shard {
             soundness: soundness::Soundness::default(),
             engine_version: parts.engine_version,
             versions: versions::Versions::default(),
+            overview: overview::Overview::default(),
             ending: CancellationToken::new(),
             stopped: CancellationToken::new(),
         });

@@ -1,6 +1,6 @@
 //! The properties of an RPC, and the macro that makes rows and handlers from the table.
 
-use super::service::{ADMIN, OPERATOR, STANDARD, WORKFLOW};
+use super::service::{ADMIN, OPERATOR, STANDARD, TEST, WORKFLOW};
 use crate::access::Right;
 use prost::Message;
 use std::collections::BTreeMap;
@@ -18,6 +18,7 @@ pub(crate) enum Service {
     Workflow,
     Operator,
     Admin,
+    Test,
     Health,
     Reflection,
 }
@@ -28,6 +29,7 @@ impl Service {
             "temporal.api.workflowservice.v1.WorkflowService" => Self::Workflow,
             "temporal.api.operatorservice.v1.OperatorService" => Self::Operator,
             "steadfast.admin.v1.AdminService" => Self::Admin,
+            "temporal.api.testservice.v1.TestService" => Self::Test,
             "grpc.health.v1.Health" => Self::Health,
             "grpc.reflection.v1.ServerReflection" | "grpc.reflection.v1alpha.ServerReflection" => {
                 Self::Reflection
@@ -39,7 +41,7 @@ impl Service {
     pub(crate) fn is_temporal(self) -> bool {
         match self {
             Self::Workflow | Self::Operator => true,
-            Self::Admin | Self::Health | Self::Reflection => false,
+            Self::Admin | Self::Test | Self::Health | Self::Reflection => false,
         }
     }
 }
@@ -97,7 +99,9 @@ impl Rpc {
     }
 
     pub(crate) fn all() -> impl Iterator<Item = &'static Rpc> {
-        [WORKFLOW, OPERATOR, ADMIN, STANDARD].into_iter().flatten()
+        [WORKFLOW, OPERATOR, ADMIN, TEST, STANDARD]
+            .into_iter()
+            .flatten()
     }
 
     /// Finds the RPC of a path. No call without a row reaches a handler.

@@ -10,7 +10,7 @@ use super::unimplemented::{
 use super::{
     Api, activity_execution, activity_operations, activity_task, admin, api_key, batch, count,
     execution, history, message, namespace, operator_service, quarantine, schedule, system,
-    task_queue, update, update_with_start, visibility, worker, worker_list, workflow_options,
+    task_queue, task_queue_list, test_service, update, update_with_start, visibility, worker, worker_list, workflow_options,
     workflow_task,
 };
 use crate::access::Right;
@@ -21,6 +21,8 @@ use steadfast_proto::temporal::operatorservice::v1 as operator;
 use steadfast_proto::temporal::operatorservice::v1::operator_service_server::OperatorService;
 use steadfast_proto::temporal::workflowservice::v1 as workflow;
 use steadfast_proto::temporal::workflowservice::v1::workflow_service_server::WorkflowService;
+use steadfast_proto::test_service as test;
+use steadfast_proto::test_service::test_service_server::TestService;
 use tonic::{Request, Response, Status};
 
 /// The messages of the AdminService, and its stream.
@@ -29,7 +31,7 @@ mod own {
     pub(super) use steadfast_proto::internal::admin::v1::*;
 }
 
-/// The handlers of Temporal's two services.
+/// The handlers of Temporal's services.
 #[derive(Debug, Clone)]
 pub(crate) struct Handlers(pub(crate) Arc<Api>);
 
@@ -202,6 +204,15 @@ rpcs! { ADMIN = Admin, AdminService for AdminApi in own, Response::new;
     list_api_keys(ListApiKeysRequest) -> ListApiKeysResponse: Read, SystemAdmin = api_key::list_api_keys;
     revoke_api_key(RevokeApiKeyRequest) -> RevokeApiKeyResponse: Write, SystemAdmin, ApiKeys = api_key::revoke_api_key;
     get_api_key(GetApiKeyRequest) -> GetApiKeyResponse: Local, Peer = api_key::get_api_key;
+    list_task_queues(ListTaskQueuesRequest) -> ListTaskQueuesResponse: List, Reader = task_queue_list::list_task_queues;
+    overview(OverviewRequest) -> OverviewResponse: Local, SystemReader = admin::overview;
+}
+
+rpcs! { TEST = Test, TestService for Handlers in test, answered;
+    lock_time_skipping(LockTimeSkippingRequest) -> LockTimeSkippingResponse: Local, SystemAdmin = test_service::lock;
+    unlock_time_skipping(UnlockTimeSkippingRequest) -> UnlockTimeSkippingResponse: Local, SystemAdmin = test_service::unlock;
+    unlock_time_skipping_with_sleep(UnlockTimeSkippingWithSleepRequest) -> SleepResponse: Local, SystemAdmin = test_service::sleep;
+    get_current_time(GetCurrentTimeRequest) -> GetCurrentTimeResponse: Local, SystemAdmin = test_service::get_current_time;
 }
 
 /// The RPCs that tonic answers.

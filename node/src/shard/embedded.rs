@@ -1,16 +1,30 @@
-//! For `sdk/testing`, which controls the clock of an embedded node. Reports whether the node has
-//! work to finish before the clock may advance, and when the next item is due.
+//! For `sdk/testing` and `time_skipping`, which control the clock of an embedded node. Reports whether
+//! the node has work to finish before the clock may advance, and when the next item is due.
 //!
 //! A report is valid for one moment, and only for a node on a single thread: other tasks run between
-//! two reports. So the caller must ask twice before it moves the clock.
+//! two reports. So the caller must [`look_twice`] before it moves the clock.
 
 use super::{Core, Office, Shard, View};
+use crate::time_skipping::TimeSkipping;
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use steadfast_engine::read::queue;
 use steadfast_engine::tables::keys::{due_prefix, due_time, prefix_end};
 use steadfast_engine::tables::{DueKind, Record, Tables};
 use steadfast_engine::{Fault, Timestamp, resume};
+use tokio::task::yield_now;
+
+/// Other tasks may run this many times between two looks.
+const TURNS: usize = 3;
+
+/// Looks twice, and lets other tasks run between the looks. Returns the result if both had the same.
+pub async fn look_twice<T: PartialEq>(look: impl Fn() -> Option<T>) -> Option<T> {
+    let first = look()?;
+    for _ in 0..TURNS {
+        yield_now().await;
+    }
+    look().filter(|second| *second == first)
+}
 
 /// The work in progress on a leader.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
@@ -89,6 +103,32 @@ impl Shard {
         let mut serves = core.serves.subscribe();
         let renewed = serves.wait_for(|serves| *serves && core.as_leader(is_next) == Some(true));
         renewed.await.is_ok()
+    }
+
+    /// Waits until this node leads and serves.
+    pub(crate) async fn begins_to_serve(&self) {
+        // The core owns the sender, so the wait cannot fail.
+        drop(self.core.serves.subscribe().wait_for(|it| *it).await);
+    }
+
+    /// Makes this node answer Temporal's TestService, and starts the task that moves its clock.
+    #[cfg(feature = "cli")]
+    pub(crate) fn skip_time(&self, skipping: TimeSkipping) {
+        let is_first = self.core.time_skipping.set(skipping).is_ok();
+        assert!(is_first, "a node has one clock");
+        let shard = self.clone();
+        self.watchdog().task("time skipping", async move {
+            if let Some(skipping) = shard.time_skipping() {
+                let moves = shard.polls_end().run_until_cancelled(skipping.run(&shard));
+                shard
+                    .watchdog()
+                    .fail_on_error(moves.await.transpose().map(drop));
+            }
+        });
+    }
+
+    pub(crate) fn time_skipping(&self) -> Option<&TimeSkipping> {
+        self.core.time_skipping.get()
     }
 
     /// Counts a waiting call until the returned value is dropped.

@@ -3,7 +3,6 @@
 use crate::TestError;
 use crate::at::{At, Due, Hold, Times};
 use crate::calls::Calls;
-use crate::clock::VirtualClock;
 use crate::driver::{Ask, Driver, Plan};
 use crate::embedded::Embedded;
 use crate::faults::{Faults, Gate};
@@ -15,8 +14,8 @@ use crate::workers::{RunningWorker, Workers};
 use std::fmt::Display;
 use std::sync::Arc;
 use std::time::{Duration, Instant, SystemTime};
-use steadfast_proto::temporal::namespace::v1::NamespaceConfig;
-use steadfast_proto::temporal::workflowservice::v1 as wire;
+use steadfast::clock::{Clock, VirtualClock};
+use steadfast_engine::Timestamp;
 use steadfast_sdk::worker::WorkerBuilder;
 use steadfast_sdk::{Activity, Client, ClientOptions, RawClient, Worker};
 use tokio::sync::{mpsc, oneshot};
@@ -24,12 +23,12 @@ use tokio::task::AbortHandle;
 use uuid::Uuid;
 
 /// The namespace of all calls.
-const NAMESPACE: &str = "default";
+pub(crate) const NAMESPACE: &str = "default";
 /// Limits each call that sets up the cluster.
 const CALL_LIMIT: Duration = Duration::from_secs(30);
-/// The retention of closed workflows: a hundred years, so that a test can still read them after years of
-/// virtual time.
-const RETENTION_SECONDS: i64 = 100 * 365 * 86_400;
+/// The start of virtual time, since 1970: 2026-01-01, midnight UTC, a Thursday. It is the same in every run, so
+/// that a test with calendars or cron gives the same result each day.
+const BEGIN_NANOS: i64 = 1_767_225_600_000_000_000;
 /// The pause between two looks at a history, to find the event after which a worker dies. Only on real nodes.
 const DEATH_LOOK: Duration = Duration::from_millis(10);
 
@@ -70,13 +69,12 @@ impl TestCluster {
     /// # Errors
     /// [`TestError`] if the node does not start.
     pub async fn start_virtual() -> Result<TestCluster, TestError> {
-        let clock = Arc::new(VirtualClock::default());
+        let clock = Arc::new(VirtualClock::standing_at(Timestamp(BEGIN_NANOS)));
         let node = Embedded::start(clock.clone()).await?;
         let addresses = vec![node.address.clone()];
         let patience = Patience::default();
         let calls = Calls::new(patience.clone());
         let client = client(&addresses, &calls).await?;
-        keep_closed(client.raw()).await?;
         let (workers, times) = (Workers::default(), Times::new(patience.clone()));
         let faults = Arc::new(Faults::new(client.raw().clone(), workers.clone()));
         // Unbounded, because a test has only a few open requests at a time.
@@ -198,7 +196,9 @@ impl TestCluster {
     #[must_use]
     pub fn now(&self) -> SystemTime {
         match &self.nodes {
-            Nodes::Virtual { clock, .. } => clock.now(),
+            Nodes::Virtual { clock, .. } => {
+                SystemTime::UNIX_EPOCH + Duration::from_nanos(clock.wall().0.unsigned_abs())
+            }
             Nodes::Local { .. } => SystemTime::now(),
         }
     }
@@ -341,27 +341,4 @@ async fn client(addresses: &[String], calls: &Calls) -> Result<Client, TestError
     let raw = RawClient::connect(addresses, NAMESPACE, CALL_LIMIT).await?;
     let options = ClientOptions::new().interceptor(calls.clone());
     Ok(Client::new(raw, options))
-}
-
-/// Keeps closed workflows for as long as a test runs.
-async fn keep_closed(client: &RawClient) -> Result<(), TestError> {
-    let retention = prost_types::Duration {
-        seconds: RETENTION_SECONDS,
-        nanos: 0,
-    };
-    let request = wire::UpdateNamespaceRequest {
-        namespace: NAMESPACE.to_owned(),
-        config: Some(NamespaceConfig {
-            workflow_execution_retention_ttl: Some(retention),
-            ..Default::default()
-        }),
-        ..Default::default()
-    };
-    let updated = client.call(CALL_LIMIT, |mut service| {
-        let request = request.clone();
-        async move { service.update_namespace(request).await }
-    });
-    let updated = updated.await;
-    updated.map_err(|status| TestError::SetUp(Box::new(status)))?;
-    Ok(())
 }

@@ -11,21 +11,19 @@
 
 use crate::at::{Due, Times};
 use crate::calls::Calls;
-use crate::clock::VirtualClock;
 use crate::faults::Faults;
 use crate::stall_watch::{StallWatch, Waits};
 use crate::workers::Workers;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
-use steadfast::shard::{LeaderLoad, Shard};
+use steadfast::clock::{Clock, VirtualClock};
+use steadfast::shard::{LeaderLoad, Shard, look_twice};
 use steadfast_engine::Timestamp;
 use tokio::sync::{mpsc, oneshot};
 use tokio::task::yield_now;
 use tokio::time::{sleep, timeout};
 
-/// Other tasks may run this many times between two looks, which must have the same result.
-const TURNS: usize = 3;
 /// After a call has ended, its caller has this long to make the next call before the clock moves.
 const BETWEEN_CALLS: Duration = Duration::from_millis(3);
 /// An answer that the client has not taken, or running code of `TestCluster::at`, stops the clock for at most
@@ -156,11 +154,11 @@ impl Driver {
         self.plan.asked = Some(Instant::now());
         match ask {
             Ask::Advance { by, done } => {
-                let target = VirtualClock::at(self.clock.passed().saturating_add(by));
+                let target = self.clock.at(self.clock.monotonic().saturating_add(by));
                 self.plan.advances.push((target, done));
             }
             Ask::At { after, due } => {
-                let at = VirtualClock::at(after);
+                let at = self.clock.at(after);
                 self.plan.chosen.entry(at).or_default().push(due);
             }
         }
@@ -168,17 +166,8 @@ impl Driver {
 
     /// Looks twice, and lets other tasks run between the looks. Returns `Busy` when the looks differ.
     async fn look_twice(&self) -> Look {
-        let first = self.look();
-        if first == Look::Busy {
-            return Look::Busy;
-        }
-        for _ in 0..TURNS {
-            yield_now().await;
-        }
-        if self.look() == first {
-            return first;
-        }
-        Look::Busy
+        let look = || Some(self.look()).filter(|look| *look != Look::Busy);
+        look_twice(look).await.unwrap_or(Look::Busy)
     }
 
     fn look(&self) -> Look {
@@ -202,7 +191,7 @@ impl Driver {
 
     /// Does the work that is due now. If there is none, moves the clock to the next time when work is due.
     fn work_or_move_clock(&mut self, load: &LeaderLoad, awaited: bool) -> bool {
-        let now = VirtualClock::at(self.clock.passed());
+        let now = self.clock.wall();
         let (there, further) = std::mem::take(&mut self.plan.advances)
             .into_iter()
             .partition(|(target, _)| *target <= now);
@@ -255,7 +244,7 @@ impl Driver {
             proposals: self.shard.load().map_or(0, |load| load.proposals),
             ends: by_hand || !self.plan.chosen.is_empty(),
             held: self.times.is_held(),
-            passed: self.clock.passed(),
+            passed: self.clock.monotonic(),
         })
     }
 }

@@ -1,20 +1,15 @@
 //! The node of a virtual cluster: it runs on its own thread, in memory, with the virtual clock.
 
 use crate::TestError;
-use crate::clock::VirtualClock;
+use crate::cluster::NAMESPACE;
 use std::sync::Arc;
 use std::thread;
-use std::time::Duration;
+use steadfast::clock::VirtualClock;
 use steadfast::node::{Environment, Node, NodeOptions};
 use steadfast::shard::Shard;
 use tokio::runtime::{Builder, Handle};
 use tokio::sync::oneshot;
-use tokio::time::{Instant, sleep};
 use tokio_util::sync::CancellationToken;
-
-/// A single node becomes the leader at once. The limit is this long for busy machines.
-const LEADS_WITHIN: Duration = Duration::from_secs(30);
-const LEADER_LOOK: Duration = Duration::from_millis(2);
 
 /// A running node, which stops when this is dropped.
 #[derive(Debug)]
@@ -36,13 +31,6 @@ impl Embedded {
             .spawn(move || run(clock, ends, started))?;
         let begun = begun.await.map_err(|_| TestError::Ended)??;
         let (shard, address, runtime) = begun;
-        let until = Instant::now() + LEADS_WITHIN;
-        while !shard.is_leader() {
-            if Instant::now() > until {
-                return Err(TestError::NoLeader);
-            }
-            sleep(LEADER_LOOK).await;
-        }
         Ok(Self {
             shard,
             address,
@@ -98,5 +86,9 @@ fn run(
 
 async fn start(clock: Arc<VirtualClock>) -> Result<Node, TestError> {
     let environment = Environment::embedded(clock)?;
-    Ok(Box::pin(Node::start_with(NodeOptions::embedded(), environment)).await?)
+    let node = Box::pin(Node::start_with(NodeOptions::embedded(), environment)).await?;
+    node.lead().await.map_err(|_| TestError::NoLeader)?;
+    let kept = node.keep_closed_workflows(NAMESPACE).await;
+    kept.map_err(|status| TestError::SetUp(Box::new(status)))?;
+    Ok(node)
 }

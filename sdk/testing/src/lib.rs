@@ -10,7 +10,6 @@
 
 mod at;
 mod calls;
-mod clock;
 mod cluster;
 mod driver;
 mod embedded;

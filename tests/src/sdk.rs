@@ -1,5 +1,6 @@
 //! Official SDKs, installed by `cargo xtask sdks` into the build directory.
 
+use crate::skipped::report_skipped;
 use crate::{Error, io};
 use std::path::{Path, PathBuf};
 use std::process::Command;
@@ -48,6 +49,29 @@ pub fn typescript(script: &str) -> Result<Command, Error> {
 /// [`Error::Program`] when the SDK was not installed.
 pub fn go(program: &str) -> Result<Command, Error> {
     Ok(Command::new(folder()?.join("go").join(program)))
+}
+
+/// Returns a command for a class of `tests/sdk/java`. Returns `None`, and reports the test as skipped,
+/// when Java was left out.
+///
+/// # Errors
+/// [`Error::Program`] when the SDKs were not installed.
+pub fn java(class: &str) -> Result<Option<Command>, Error> {
+    let folder = folder()?.join("java");
+    if !folder.join("installed").exists() {
+        report_skipped("the Java SDK needs a JDK and Maven, and one of them is missing");
+        return Ok(None);
+    }
+    let class_path = format!(
+        "{0}/target/classes:{0}/target/dependency/*",
+        folder.display()
+    );
+    let mut command = Command::new("java");
+    command
+        // A short program starts faster with these.
+        .args(["-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC"])
+        .args(["-cp", &class_path, class]);
+    Ok(Some(command))
 }
 
 fn sources() -> PathBuf {

@@ -27,10 +27,8 @@ func Hello(ctx workflow.Context, name string) (string, error) {
 	return greeting, err
 }
 
-// connect connects as the TEMPORAL_* variables say, and runs one workflow. It prints `RESULT text`,
-// or `FAILED` with the SDK's error.
-func connect(logger log.Logger) {
-	greeting, err := runHello(logger)
+// report prints `RESULT text`, or `FAILED` with the SDK's error.
+func report(greeting string, err error) {
 	if err != nil {
 		fmt.Println("FAILED", err)
 		os.Exit(1)
@@ -38,7 +36,8 @@ func connect(logger log.Logger) {
 	fmt.Println("RESULT", greeting)
 }
 
-func runHello(logger log.Logger) (string, error) {
+// connect connects as the TEMPORAL_* variables say, and runs one workflow.
+func connect(logger log.Logger) (string, error) {
 	options, err := envconfig.LoadDefaultClientOptions()
 	if err != nil {
 		return "", err
@@ -48,6 +47,10 @@ func runHello(logger log.Logger) (string, error) {
 	if err != nil {
 		return "", err
 	}
+	return runHello(connection)
+}
+
+func runHello(connection client.Client) (string, error) {
 	ctx, queue := context.Background(), rand.Text()
 	run, err := connection.ExecuteWorkflow(ctx, client.StartWorkflowOptions{TaskQueue: queue}, Hello, "Ada")
 	if err != nil {

@@ -5,7 +5,8 @@
 //
 // Environment: ADDRESS, TASK_QUEUE. Prints READY, then DONE with counts or WRONG with reasons.
 //
-// With the argument `connect`, the program runs one workflow instead; see connect.go.
+// With the argument `connect` or `dev-server`, the program runs one workflow instead; see connect.go
+// and dev_server.go.
 package main
 
 import (
@@ -56,8 +57,9 @@ func (p *program) complain(format string, args ...any) {
 
 func main() {
 	logger := slog.New(slog.NewTextHandler(os.Stderr, &slog.HandlerOptions{Level: slog.LevelWarn}))
-	if len(os.Args) > 1 && os.Args[1] == "connect" {
-		connect(log.NewStructuredLogger(logger))
+	if len(os.Args) > 1 {
+		programs := map[string]func(log.Logger) (string, error){"connect": connect, "dev-server": devServer}
+		report(programs[os.Args[1]](log.NewStructuredLogger(logger)))
 		return
 	}
 	connection, err := client.Dial(client.Options{

@@ -50,7 +50,10 @@ public final class Connect {
         WorkflowServiceStubs.newServiceStubs(profile.toWorkflowServiceStubsOptions());
     // A single attempt. Other calls retry a failed handshake for a minute.
     service.healthCheck();
-    WorkflowClient client = WorkflowClient.newInstance(service, profile.toWorkflowClientOptions());
+    return runHello(WorkflowClient.newInstance(service, profile.toWorkflowClientOptions()));
+  }
+
+  static String runHello(WorkflowClient client) {
     String queue = UUID.randomUUID().toString();
     WorkflowOptions options = WorkflowOptions.newBuilder().setTaskQueue(queue).build();
     WorkflowStub workflow = client.newUntypedWorkflowStub("Hello", options);

@@ -23,6 +23,11 @@
       <artifactId>temporal-envconfig</artifactId>
       <version>${temporal.version}</version>
     </dependency>
+    <dependency>
+      <groupId>io.temporal</groupId>
+      <artifactId>temporal-testing</artifactId>
+      <version>${temporal.version}</version>
+    </dependency>
     <!-- Prints the SDK's log. -->
     <dependency>
       <groupId>org.slf4j</groupId>

@@ -168,20 +168,10 @@ async fn go_connects_and_names_each_wrong_setting() -> Result<(), Error> {
 
 #[tokio::test]
 async fn java_connects_and_names_each_wrong_setting() -> Result<(), Error> {
-    let folder = sdk::folder()?.join("java");
-    if !folder.join("installed").exists() {
-        report_skipped("the Java SDK needs a JDK and Maven, and one of them is missing");
+    if sdk::java("Connect")?.is_none() {
         return Ok(());
     }
-    let client = || {
-        let mut command = Command::new("java");
-        command
-            .current_dir(&folder)
-            // A short program starts faster with these.
-            .args(["-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC"])
-            .args(["-cp", "target/classes:target/dependency/*", "Connect"]);
-        Ok(command)
-    };
+    let client = || Ok(sdk::java("Connect")?.expect("Java is installed"));
     let texts = Texts {
         success: GREETING,
         wrong_ca: "unable to find valid certification path",

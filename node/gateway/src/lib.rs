@@ -18,6 +18,7 @@ mod to_json;
 
 pub use client::{Client, Stack};
 pub use payload::Payloads;
+pub use room::{Room, discard};
 pub use to_json::{JsonError, to_json, to_text};
 
 use axum::routing::any;

@@ -27,7 +27,7 @@ const INLINE_BYTES: usize = 1 << 10;
 
 /// The room of all HTTP requests of a node.
 #[derive(Debug)]
-pub(crate) struct Room {
+pub struct Room {
     /// A permit stands for a byte, here and for the answers.
     requests: Arc<Semaphore>,
     answers: Arc<Semaphore>,
@@ -48,6 +48,12 @@ impl AsRef<[u8]> for Held {
     }
 }
 
+impl Default for Room {
+    fn default() -> Self {
+        Self::new()
+    }
+}
+
 impl Room {
     pub(crate) fn new() -> Self {
         let permits = |count| Arc::new(Semaphore::new(count));
@@ -59,7 +65,7 @@ impl Room {
         }
     }
 
-    pub(crate) async fn receive(&self, body: &mut Body) -> Result<Bytes, Status> {
+    pub async fn receive(&self, body: &mut Body) -> Result<Bytes, Status> {
         let received = tokio::time::timeout(BODY_TIME_MAX, self.collect(body)).await;
         received.map_err(|_| {
             let seconds = BODY_TIME_MAX.as_secs();
@@ -91,7 +97,7 @@ impl Room {
     }
 
     /// Counts an answer until the connection has written its last byte.
-    pub(crate) fn hold(&self, mut bytes: Vec<u8>) -> Result<Bytes, Status> {
+    pub fn hold(&self, mut bytes: Vec<u8>) -> Result<Bytes, Status> {
         if bytes.len() <= SMALL_BYTES {
             return Ok(bytes.into());
         }
@@ -103,7 +109,7 @@ impl Room {
     }
 
     /// Runs a conversion of so many bytes where it cannot delay Raft's messages or other calls.
-    pub(crate) async fn convert<T: Send + 'static>(
+    pub async fn convert<T: Send + 'static>(
         &self,
         bytes: usize,
         work: impl FnOnce() -> T + Send + 'static,
@@ -127,7 +133,7 @@ impl Room {
 
 /// Reads the rest of a refused body. Else the connection is reset, and a client that still sends
 /// never sees the refusal.
-pub(crate) async fn discard(body: Body) {
+pub async fn discard(body: Body) {
     let mut body = Limited::new(body, DISCARDED_BYTES_MAX);
     let rest = async { while let Some(Ok(_)) = body.frame().await {} };
     tokio::time::timeout(DISCARD_TIME_MAX, rest).await.ok();

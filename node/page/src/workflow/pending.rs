@@ -1,0 +1,125 @@
+//! The activities and children that a run waits for.
+
+use super::run::{Run, queue_of, type_of};
+use super::spans::Spans;
+use crate::parts::{self, Tone};
+use crate::visit::Visit;
+use crate::{address, payload, text, time};
+use maud::{Markup, html};
+use std::cmp::Reverse;
+use steadfast_proto::temporal::common::v1::WorkflowExecution;
+use steadfast_proto::temporal::enums::v1::PendingActivityState;
+use steadfast_proto::temporal::workflow::v1::PendingActivityInfo;
+
+/// Limits each table until the visitor asks for all. The server limits what a run can have.
+const ROWS_MAX: usize = 20;
+
+pub(super) fn show(visit: &Visit, run: &Run, spans: &Spans<'_>) -> Markup {
+    if !run.is_open() {
+        return html! {};
+    }
+    let rows_max = if visit.field("pending") == "all" {
+        usize::MAX
+    } else {
+        ROWS_MAX
+    };
+    let rest = |count: usize| {
+        html! {
+            @if count > rows_max {
+                p { a href=(visit.here().with("pending", "all")) { "Show all " (text::number(count as u64)) } }
+            }
+        }
+    };
+    let mut activities: Vec<_> = run.activities.iter().collect();
+    activities.sort_by_key(|activity| Reverse(activity.attempt));
+    let headings = ["Activity", "State", "#Attempt", "Task queue", "Details"];
+    html! {
+        @if !activities.is_empty() {
+            section #activities {
+                h2 { "Pending activities" }
+                (parts::table("Pending activities", &headings, &html! {
+                    @for activity in activities.iter().take(rows_max) { (activity_row(visit, activity)) }
+                }))
+                (rest(activities.len()))
+            }
+        }
+        @if !run.children.is_empty() {
+            section #children {
+                h2 { "Pending children" }
+                (parts::table("Pending children", &["Workflow ID", "Type", "When this run closes"], &html! {
+                    @for child in run.children.iter().take(rows_max) {
+                        @let (workflow_id, run_id) = (child.workflow_id.clone(), child.run_id.clone());
+                        @let own = visit.run_link(address::WORKFLOW, &WorkflowExecution { workflow_id, run_id });
+                        @let link = spans.get(&child.initiated_id).and_then(|span| span.link(visit));
+                        tr data-key=(child.initiated_id) {
+                            th scope="row" { a href=(link.unwrap_or(own)) { (text::name(&child.workflow_id)) } }
+                            td.name { (text::name(&child.workflow_type_name)) }
+                            td { (text::words(child.parent_close_policy())) }
+                        }
+                    }
+                }))
+                (rest(run.children.len()))
+            }
+        }
+    }
+}
+
+/// Returns the state of an activity in a word or two.
+pub(super) fn state(activity: &PendingActivityInfo) -> (Tone, &'static str) {
+    let is_delayed = time::instant(activity.next_attempt_schedule_time).is_some();
+    match activity.state() {
+        PendingActivityState::Scheduled if is_delayed => (Tone::Warning, "Backs off"),
+        PendingActivityState::Scheduled | PendingActivityState::Unspecified => {
+            (Tone::Active, "Queued")
+        }
+        PendingActivityState::Started => (Tone::Active, "Running"),
+        PendingActivityState::CancelRequested => (Tone::Warning, "Cancel requested"),
+        PendingActivityState::Paused => (Tone::Warning, "Paused"),
+        PendingActivityState::PauseRequested => (Tone::Warning, "Pause requested"),
+    }
+}
+
+fn activity_row(visit: &Visit, activity: &PendingActivityInfo) -> Markup {
+    let ((tone, words), now) = (state(activity), visit.now);
+    let (queue, worker) = (queue_of(activity), &activity.last_worker_identity);
+    // An element's id must not contain spaces.
+    let key: String = form_urlencoded::byte_serialize(activity.activity_id.as_bytes()).collect();
+    let progress = payload::pretty(activity.heartbeat_details.as_ref());
+    let fold = |label: Markup, key: String, whole: &str| {
+        html! {
+            details data-key=(key) open[visit.field("whole") == key] {
+                summary { (label) } (text::block(visit, &key, whole))
+            }
+        }
+    };
+    html! {
+        tr data-key=(activity.activity_id) {
+            th scope="row" {
+                (text::name(type_of(activity))) " "
+                span.quiet { "ID " (text::name(&activity.activity_id)) }
+            }
+            td { (parts::state(tone, words)) }
+            td.number {
+                (activity.attempt) @if activity.maximum_attempts > 0 { " of " (activity.maximum_attempts) }
+            }
+            td.name { a href=(visit.link(address::TASK_QUEUES).with("name", queue)) { (text::name(queue)) } }
+            td.prose {
+                (parts::facts(&[
+                    ("Next attempt", now.stamp(activity.next_attempt_schedule_time)),
+                    ("Started", now.stamp(activity.last_started_time)),
+                    ("Heartbeat", now.stamp(activity.last_heartbeat_time)),
+                    ("Gives up", now.stamp(activity.expiration_time)),
+                    ("Worker", html! { @if !worker.is_empty() { (text::name(worker)) } }),
+                ]))
+                @if let Some(failure) = &activity.last_failure {
+                    @let label = html! { "Last failure: " (text::name(payload::cause(failure))) };
+                    (fold(label, format!("failure-{key}"), &payload::failure(failure)))
+                }
+                @if !progress.is_empty() {
+                    @let line = payload::line(activity.heartbeat_details.as_ref());
+                    (fold(html! { "Progress: " (text::name(&line)) }, format!("progress-{key}"), &progress))
+                }
+            }
+        }
+    }
+}

@@ -1,0 +1,254 @@
+//! What the page knows about a run. The work to read it does not grow with the history.
+
+use super::history::{BATCHES_MAX, Order, Source};
+use crate::api::SIDE_LIMIT;
+use crate::time;
+use crate::visit::Visit;
+use bytes::Bytes;
+use prost::Message;
+use std::collections::{BTreeMap, BTreeSet};
+use steadfast_proto::temporal::common::v1::WorkflowExecution;
+use steadfast_proto::temporal::enums::v1::{
+    TaskQueueType, TimeoutType, WorkflowExecutionStatus, WorkflowTaskFailedCause,
+};
+use steadfast_proto::temporal::failure::v1::Failure;
+use steadfast_proto::temporal::history::v1::history_event::Attributes;
+use steadfast_proto::temporal::history::v1::{
+    HistoryEvent, WorkflowExecutionStartedEventAttributes,
+};
+use steadfast_proto::temporal::sdk::v1::UserMetadata;
+use steadfast_proto::temporal::taskqueue::v1::TaskQueue;
+use steadfast_proto::temporal::workflow::v1 as workflow;
+use steadfast_proto::temporal::workflowservice::v1 as wire;
+use tonic::Status;
+
+/// The newest events are read until one of these limits is reached.
+const RECENT_PAGES_MAX: usize = 4;
+const RECENT_EVENTS_MAX: usize = 1500;
+const RECENT_BYTES_MAX: usize = 2 * 1024 * 1024;
+/// Limits the queues of activities whose pollers are read.
+const ACTIVITY_QUEUES_MAX: usize = 8;
+
+#[derive(Debug, Default)]
+pub(super) struct Run {
+    pub(super) execution: WorkflowExecution,
+    pub(super) info: workflow::WorkflowExecutionInfo,
+    pub(super) extended: workflow::WorkflowExecutionExtendedInfo,
+    pub(super) metadata: UserMetadata,
+    pub(super) task: Option<workflow::PendingWorkflowTaskInfo>,
+    pub(super) activities: Vec<workflow::PendingActivityInfo>,
+    pub(super) children: Vec<workflow::PendingChildExecutionInfo>,
+    pub(super) started: Option<WorkflowExecutionStartedEventAttributes>,
+    /// The newest events, the oldest of them first.
+    pub(super) recent: Vec<HistoryEvent>,
+    /// Why `recent` is empty.
+    pub(super) history_problem: Option<Status>,
+    /// The latest poll of each queue that was read, or `None` for a queue without pollers.
+    pub(super) last_polls: BTreeMap<(TaskQueueType, String), Option<i64>>,
+}
+
+/// The end of a workflow task that did not complete.
+pub(super) struct FailedTask<'a> {
+    /// `None` after a time-out.
+    pub(super) cause: Option<WorkflowTaskFailedCause>,
+    pub(super) failure: Option<&'a Failure>,
+}
+
+impl Run {
+    pub(super) async fn describe(visit: &Visit) -> Result<Self, Status> {
+        let request = wire::DescribeWorkflowExecutionRequest {
+            namespace: visit.namespace.clone(),
+            execution: Some(visit.execution()),
+        };
+        let found = visit.api.describe_workflow_execution(request).await?;
+        let info = found.workflow_execution_info.unwrap_or_default();
+        Ok(Self {
+            execution: info.execution.clone().unwrap_or_default(),
+            info,
+            extended: found.workflow_extended_info.unwrap_or_default(),
+            metadata: found
+                .execution_config
+                .and_then(|it| it.user_metadata)
+                .unwrap_or_default(),
+            task: found.pending_workflow_task,
+            activities: found.pending_activities,
+            children: found.pending_children,
+            ..Self::default()
+        })
+    }
+
+    /// Reads the first event, the newest events, and the pollers.
+    pub(super) async fn read_details(&mut self, visit: &Visit) {
+        let source = Source::of(visit, self);
+        let (first, recent, last_polls) = tokio::join!(
+            source.page(Order::OldestFirst, 1, Bytes::new()),
+            read_recent(&source),
+            self.read_polls(visit),
+        );
+        let first = first
+            .ok()
+            .and_then(|page| page.events.into_iter().next()?.attributes);
+        if let Some(Attributes::WorkflowExecutionStartedEventAttributes(started)) = first {
+            self.started = Some(started);
+        }
+        match recent {
+            Ok(recent) => self.recent = recent,
+            Err(status) => self.history_problem = Some(status),
+        }
+        self.last_polls = last_polls;
+    }
+
+    async fn read_polls(&self, visit: &Visit) -> BTreeMap<(TaskQueueType, String), Option<i64>> {
+        let names: BTreeSet<_> = self.activities.iter().map(queue_of).collect();
+        let names = names.into_iter().take(ACTIVITY_QUEUES_MAX);
+        let own = self
+            .is_open()
+            .then_some((TaskQueueType::Workflow, &*self.info.task_queue));
+        let queues = names.map(|name| (TaskQueueType::Activity, name)).chain(own);
+        let reads: Vec<_> = queues
+            .map(|(kind, name)| read_last_poll(visit, kind, name))
+            .collect();
+        futures::future::join_all(reads)
+            .await
+            .into_iter()
+            .flatten()
+            .collect()
+    }
+
+    pub(super) fn is_open(&self) -> bool {
+        use WorkflowExecutionStatus::{Paused, Running};
+        matches!(self.info.status(), Running | Paused)
+    }
+
+    /// Returns whether `recent` is the whole history.
+    pub(super) fn has_all_events(&self) -> bool {
+        self.recent.first().is_some_and(|event| event.event_id == 1)
+    }
+
+    pub(super) fn workflow_type(&self) -> &str {
+        self.info.r#type.as_ref().map_or("", |kind| &kind.name)
+    }
+
+    pub(super) fn close_event(&self) -> Option<&Attributes> {
+        self.recent
+            .last()
+            .filter(|_| !self.is_open())?
+            .attributes
+            .as_ref()
+    }
+
+    /// Returns the run that continues or retries this one, or the empty text.
+    pub(super) fn next_run_id(&self) -> &str {
+        match self.close_event() {
+            Some(Attributes::WorkflowExecutionCompletedEventAttributes(it)) => {
+                &it.new_execution_run_id
+            }
+            Some(Attributes::WorkflowExecutionFailedEventAttributes(it)) => {
+                &it.new_execution_run_id
+            }
+            Some(Attributes::WorkflowExecutionTimedOutEventAttributes(it)) => {
+                &it.new_execution_run_id
+            }
+            Some(Attributes::WorkflowExecutionContinuedAsNewEventAttributes(it)) => {
+                &it.new_execution_run_id
+            }
+            _ => "",
+        }
+    }
+
+    /// Returns the last failure of a workflow task, unless a task has completed since. The attempt
+    /// alone does not tell, because each new event sets it back to 1.
+    pub(super) fn failed_task(&self) -> Option<FailedTask<'_>> {
+        use WorkflowTaskFailedCause as Cause;
+        let is_retry = self.task.as_ref()?.attempt > 1;
+        for event in self.recent.iter().rev() {
+            match event.attributes.as_ref()? {
+                Attributes::WorkflowTaskCompletedEventAttributes(_) => return None,
+                Attributes::WorkflowTaskFailedEventAttributes(it) => {
+                    let (cause, failure) = (it.cause(), it.failure.as_ref());
+                    let is_routine = matches!(
+                        cause,
+                        Cause::ResetWorkflow
+                            | Cause::UnhandledCommand
+                            | Cause::ResetStickyTaskQueue
+                            | Cause::ForceCloseCommand
+                            | Cause::FailoverCloseCommand
+                    );
+                    return (!is_routine).then_some(FailedTask {
+                        cause: Some(cause),
+                        failure,
+                    });
+                }
+                Attributes::WorkflowTaskTimedOutEventAttributes(it)
+                    if is_retry && it.timeout_type() == TimeoutType::StartToClose =>
+                {
+                    return Some(FailedTask {
+                        cause: None,
+                        failure: None,
+                    });
+                }
+                _ => {}
+            }
+        }
+        None
+    }
+}
+
+/// Returns the empty text if the description of a very large run has left the queue out.
+pub(super) fn queue_of(activity: &workflow::PendingActivityInfo) -> &str {
+    let queue = activity
+        .activity_options
+        .as_ref()
+        .and_then(|it| it.task_queue.as_ref());
+    queue.map_or("", |queue| &queue.name)
+}
+
+pub(super) fn type_of(activity: &workflow::PendingActivityInfo) -> &str {
+    activity
+        .activity_type
+        .as_ref()
+        .map_or("", |kind| &kind.name)
+}
+
+/// Returns the newest events, the oldest of them first.
+pub(super) async fn read_recent(source: &Source) -> Result<Vec<HistoryEvent>, Status> {
+    let (mut events, mut token, mut bytes) = (Vec::new(), Bytes::new(), 0);
+    for _ in 0..RECENT_PAGES_MAX {
+        let page = source.page(Order::NewestFirst, BATCHES_MAX, token).await?;
+        bytes += page.events.iter().map(Message::encoded_len).sum::<usize>();
+        events.extend(page.events);
+        token = page.next_token;
+        if token.is_empty() || events.len() >= RECENT_EVENTS_MAX || bytes >= RECENT_BYTES_MAX {
+            break;
+        }
+    }
+    events.reverse();
+    Ok(events)
+}
+
+async fn read_last_poll(
+    visit: &Visit,
+    kind: TaskQueueType,
+    name: &str,
+) -> Option<((TaskQueueType, String), Option<i64>)> {
+    let request = wire::DescribeTaskQueueRequest {
+        namespace: visit.namespace.clone(),
+        task_queue: Some(TaskQueue {
+            name: name.to_owned(),
+            ..TaskQueue::default()
+        }),
+        task_queue_type: kind.into(),
+        ..Default::default()
+    };
+    let queue = visit
+        .api
+        .within(SIDE_LIMIT)
+        .describe_task_queue(request)
+        .await
+        .ok()?;
+    let polls = queue
+        .pollers
+        .iter()
+        .filter_map(|it| time::instant(it.last_access_time));
+    Some(((kind, name.to_owned()), polls.max()))
+}

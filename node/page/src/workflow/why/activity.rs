@@ -1,0 +1,81 @@
+//! Why a pending activity has not ended.
+
+use super::{Rank, Reason, bold, no_worker, quoted, reason};
+use crate::payload;
+use crate::text;
+use crate::time::{self, Now};
+use crate::workflow::run::{Run, queue_of, type_of};
+use maud::{Markup, html};
+use std::collections::BTreeMap;
+use steadfast_proto::temporal::enums::v1::{PendingActivityState, TaskQueueType};
+use steadfast_proto::temporal::workflow::v1::PendingActivityInfo;
+use steadfast_proto::temporal::workflow::v1::pending_activity_info::pause_info::PausedBy;
+
+/// Returns one reason of each rank, so that a thousand activities do not hide all else.
+pub(super) fn reasons(run: &Run, now: Now) -> Vec<Reason> {
+    let mut by_rank = BTreeMap::<Rank, (&PendingActivityInfo, u64)>::new();
+    for activity in &run.activities {
+        let (shown, count) = by_rank
+            .entry(rank(run, activity, now))
+            .or_insert((activity, 0));
+        *count += 1;
+        if activity.attempt > shown.attempt {
+            *shown = activity;
+        }
+    }
+    let describe = |(rank, (activity, count)): (Rank, (&PendingActivityInfo, u64))| {
+        let sentence = html! {
+            (sentence(run, activity, now))
+            @if count > 1 { " (one of " (text::number(count)) " such activities)" }
+            "."
+        };
+        reason(rank, sentence)
+    };
+    by_rank.into_iter().map(describe).collect()
+}
+
+/// Returns the beginning of a sentence, if the activity is in a queue that no worker polls.
+fn stranded(run: &Run, activity: &PendingActivityInfo, now: Now) -> Option<Markup> {
+    let is_queued = activity.state() == PendingActivityState::Scheduled
+        && time::instant(activity.next_attempt_schedule_time).is_none();
+    no_worker(run, TaskQueueType::Activity, queue_of(activity), now).filter(|_| is_queued)
+}
+
+fn rank(run: &Run, activity: &PendingActivityInfo, now: Now) -> Rank {
+    match activity.state() {
+        _ if stranded(run, activity, now).is_some() => Rank::NoWorker,
+        PendingActivityState::Paused | PendingActivityState::CancelRequested => Rank::Held,
+        _ if activity.attempt > 1 => Rank::Failing,
+        _ => Rank::Working,
+    }
+}
+
+fn sentence(run: &Run, activity: &PendingActivityInfo, now: Now) -> Markup {
+    let name = bold(type_of(activity));
+    let subject = html! {
+        @if activity.attempt > 1 { "Attempt " (activity.attempt) " of " } @else { "The activity " }
+        (name)
+    };
+    let queued = now.stamp(activity.scheduled_time);
+    html! {
+        @if let Some(absent) = stranded(run, activity, now) {
+            (absent) ", where the activity " (name) " has waited since " (queued)
+        } @else if activity.state() == PendingActivityState::Paused {
+            "The activity " (name) " is paused"
+            @if let Some(PausedBy::Manual(by)) = activity.pause_info.as_ref().and_then(|it| it.paused_by.as_ref()) {
+                @if !by.reason.is_empty() { " because of " (quoted(&by.reason)) }
+            }
+        } @else if activity.state() == PendingActivityState::CancelRequested {
+            "The activity " (name) " was asked to cancel, and learns of it with its next heartbeat"
+        } @else if let Some(next_ms) = time::instant(activity.next_attempt_schedule_time) {
+            (subject) " starts at " (now.at(next_ms))
+        } @else if activity.state() == PendingActivityState::Scheduled {
+            (subject) " has waited for a free worker of the queue " (bold(queue_of(activity)))
+            " since " (queued)
+        } @else {
+            (subject) " has been running since " (now.stamp(activity.last_started_time))
+            @if !activity.last_worker_identity.is_empty() { " on " (text::name(&activity.last_worker_identity)) }
+        }
+        @if let Some(failure) = &activity.last_failure { ", after " (quoted(payload::cause(failure))) }
+    }
+}

@@ -1,0 +1,209 @@
+//! The list of workflows, with Temporal's filters and the counts by status.
+
+use crate::api::{Api, SIDE_LIMIT};
+use crate::frame::View;
+use crate::visit::Visit;
+use crate::{address, parts, payload, text, time};
+use axum::response::Response;
+use maud::{Markup, html};
+use steadfast_proto::temporal::enums::v1::{IndexedValueType, WorkflowExecutionStatus};
+use steadfast_proto::temporal::operatorservice::v1 as operator;
+use steadfast_proto::temporal::workflow::v1::WorkflowExecutionInfo;
+use steadfast_proto::temporal::workflowservice::v1 as wire;
+use tonic::{Code, Status};
+
+const PAGE_SIZE: i32 = 50;
+const REFRESH_SECONDS: u32 = 5;
+const EXAMPLES: [&str; 4] = [
+    "WorkflowId STARTS_WITH \"order-\"",
+    "WorkflowType = \"order\" AND ExecutionStatus != \"Completed\"",
+    "StartTime > \"2026-01-31T12:00:00Z\"",
+    "ExecutionDuration > \"10m\"",
+];
+
+/// The statuses that occur, each with its number of runs.
+pub(crate) type Counts = Vec<(WorkflowExecutionStatus, i64)>;
+
+pub(crate) async fn count(api: &Api, namespace: &str, filter: &str) -> Result<Counts, Status> {
+    let request = wire::CountWorkflowExecutionsRequest {
+        namespace: namespace.to_owned(),
+        query: format!("{filter} GROUP BY ExecutionStatus")
+            .trim()
+            .to_owned(),
+    };
+    let groups = api.count_workflow_executions(request).await?.groups;
+    let counts = groups
+        .iter()
+        .filter(|group| group.count > 0)
+        .filter_map(|group| {
+            let status = status_named(&payload::unquoted(group.group_values.first()?))?;
+            Some((status, group.count))
+        });
+    let mut counts: Counts = counts.collect();
+    counts.sort();
+    Ok(counts)
+}
+
+/// Filters name a status as its variant is named.
+fn status_named(name: &str) -> Option<WorkflowExecutionStatus> {
+    let mut all = (1..).map_while(|number| WorkflowExecutionStatus::try_from(number).ok());
+    all.find(|status| format!("{status:?}") == name)
+}
+
+async fn list(visit: &Visit) -> Result<wire::ListWorkflowExecutionsResponse, Status> {
+    let query = match (visit.field("query").trim(), visit.field("status")) {
+        (filter, "") => filter.to_owned(),
+        ("", status) => address::equals("ExecutionStatus", status),
+        (filter, status) => format!(
+            "({filter}) AND {}",
+            address::equals("ExecutionStatus", status)
+        ),
+    };
+    let request = wire::ListWorkflowExecutionsRequest {
+        namespace: visit.namespace.clone(),
+        page_size: PAGE_SIZE,
+        next_page_token: visit.address.query.page_token()?,
+        query,
+    };
+    visit.api.list_workflow_executions(request).await
+}
+
+pub(crate) async fn show(visit: Visit) -> Response {
+    let (side, filter) = (visit.api.within(SIDE_LIMIT), visit.field("query").trim());
+    let namespace = visit.namespace.clone();
+    let (listed, counts, attributes) = tokio::join!(
+        list(&visit),
+        count(&side, &visit.namespace, filter),
+        side.list_search_attributes(operator::ListSearchAttributesRequest { namespace }),
+    );
+    let failed = listed.as_ref().err();
+    let bad_filter = failed.filter(|it| it.code() == Code::InvalidArgument && !filter.is_empty());
+    let headings = [
+        "Workflow ID",
+        "Status",
+        "Type",
+        "Task queue",
+        "Started",
+        "#Duration",
+    ];
+    let body = html! {
+        .title {
+            h1 { "Workflows" }
+            .buttons { a.button href=(visit.link(address::START)) { "Start a workflow" } }
+        }
+        (filter_form(&visit, bad_filter))
+        (help(attributes.ok(), bad_filter.is_some()))
+        @match &listed {
+            Ok(listed) => {
+                (statuses(&visit, &counts))
+                @if !listed.executions.is_empty() {
+                    (parts::table("Workflows", &headings, &html! {
+                        @for run in &listed.executions { (row(&visit, run)) }
+                    }))
+                } @else if filter.is_empty() && visit.field("status").is_empty() {
+                    p.nothing {
+                        "This namespace has no workflows. "
+                        a href=(visit.link(address::CONNECT)) { "Connect a client" } "."
+                    }
+                } @else {
+                    (parts::nothing("No workflow matches.", &listed.next_page_token))
+                }
+                (parts::pages(&visit, &listed.next_page_token))
+            },
+            Err(status) => @if bad_filter.is_none() { (parts::problem(status)) },
+        }
+    };
+    visit.show(
+        View::new("Workflows", body)
+            .with_problem(failed)
+            .live(REFRESH_SECONDS),
+    )
+}
+
+fn filter_form(visit: &Visit, problem: Option<&Status>) -> Markup {
+    html! {
+        .toolbars #filters {
+            form.toolbar.wide role="search" aria-label="Filter" action=(address::WORKFLOWS) {
+                input type="hidden" name="namespace" value=(visit.namespace);
+                label for="query" { "Filter" }
+                input #query type="search" name="query" value=(visit.field("query"))
+                    placeholder="WorkflowType = \"order\"" autocapitalize="off" spellcheck="false"
+                    aria-invalid=[problem.map(|_| "true")]
+                    aria-describedby=[problem.map(|_| "query-problem")];
+                button { "Apply" }
+            }
+            form.toolbar role="search" aria-label="Open by ID" action=(address::WORKFLOW) {
+                input type="hidden" name="namespace" value=(visit.namespace);
+                label for="id" { "ID" }
+                input #id type="search" name="id" required autocapitalize="off" spellcheck="false";
+                button { "Open" }
+            }
+        }
+        @if let Some(status) = problem { #query-problem { (parts::alert(status)) } }
+    }
+}
+
+fn help(attributes: Option<operator::ListSearchAttributesResponse>, is_open: bool) -> Markup {
+    let attributes = attributes.unwrap_or_default();
+    let all = attributes
+        .custom_attributes
+        .iter()
+        .chain(&attributes.system_attributes);
+    html! {
+        details.help #help open[is_open] {
+            summary { "Examples and search attributes" }
+            (text::lines(&EXAMPLES.join("\n")))
+            ul.attributes {
+                @for (name, kind) in all {
+                    @let kind = IndexedValueType::try_from(*kind).unwrap_or_default();
+                    li { (text::name(name)) " " span.quiet { (text::words(kind).to_lowercase()) } }
+                }
+            }
+        }
+    }
+}
+
+/// Shows the counts as links that narrow the list to one status.
+fn statuses(visit: &Visit, counts: &Result<Counts, Status>) -> Markup {
+    let link = |status: &str, label: Markup, count: i64| {
+        html! {
+            a data-key=(status) href=(visit.here().page(&[]).with("status", status))
+                aria-current=[(visit.field("status") == status).then_some("true")] {
+                (label) " " b { (text::number(count)) }
+            }
+        }
+    };
+    html! {
+        @match counts {
+            Ok(counts) => nav.counts #counts aria-label="Counts by status" {
+                (link("", html! { "All" }, counts.iter().map(|(_, count)| count).sum()))
+                @for (status, count) in counts {
+                    (link(&format!("{status:?}"), parts::run_state(*status), *count))
+                }
+            },
+            Err(status) => p.hint { "The counts are missing. " (parts::reason(status)) },
+        }
+    }
+}
+
+fn row(visit: &Visit, run: &WorkflowExecutionInfo) -> Markup {
+    let execution = run.execution.clone().unwrap_or_default();
+    let kind = run.r#type.as_ref().map_or("", |kind| &kind.name);
+    let end_ms = time::instant(run.close_time).unwrap_or(visit.now.0);
+    html! {
+        tr data-key=(execution.run_id) {
+            th scope="row" {
+                a href=(visit.run_link(address::WORKFLOW, &execution)) {
+                    (text::name(&execution.workflow_id))
+                }
+            }
+            td { (parts::run_state(run.status())) }
+            td.name { a.plain href=(visit.filter_link("WorkflowType", kind)) { (text::name(kind)) } }
+            td.name { (text::name(&run.task_queue)) }
+            td.tight { (visit.now.stamp(run.start_time)) }
+            td.number {
+                @if let Some(start_ms) = time::instant(run.start_time) { (time::duration(end_ms - start_ms)) }
+            }
+        }
+    }
+}

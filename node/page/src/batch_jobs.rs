@@ -51,7 +51,9 @@ async fn list(visit: &Visit) -> Result<View, Status> {
         }
         (parts::pages(visit, &listed.next_page_token))
         p.hint {
-            "A command such as " code { "temporal workflow cancel --query FILTER" } " starts a batch job."
+            "A command such as " code {
+                "temporal workflow cancel --query FILTER"
+            } " starts a batch job."
         }
     };
     Ok(View::new(TITLE, body))

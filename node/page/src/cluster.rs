@@ -32,7 +32,7 @@ pub(crate) async fn show(visit: Visit) -> Response {
         .as_ref()
         .is_ok_and(|(work, has_more)| !has_more && work.iter().all(namespaces::Work::is_empty));
     let body = html! {
-        h1 { "Cluster" }
+        h1 { "Cluster" @if let Ok(status) = &status { " " (text::name(&status.cluster_name)) } }
         @match &status {
             Ok(status) => (verdict(status, health.as_ref().ok())),
             Err(status) if status.code() == Code::PermissionDenied => {
@@ -43,26 +43,32 @@ pub(crate) async fn show(visit: Visit) -> Response {
             Err(status) => (parts::summary(Tone::Bad, &parts::reason(status), &[])),
         }
         @if is_empty {
-            section #connect { h2 { "No workflows yet: connect a client" } (connect::clients(&visit)) }
+            section #connect {
+                h2 { "No workflows yet: connect a client" } (connect::clients(&visit))
+            }
         }
         @if let Ok(status) = &status {
             section #members { h2 { "Members" } (members(status, overview.as_ref().ok())) }
-            section #load {
-                h2 { "The last hour" }
-                @match &overview {
-                    Ok(overview) => (plot::all(overview)),
-                    Err(status) => (parts::problem(status)),
-                }
-            }
         }
         section #work {
             h2 { "Work" }
             @match &work {
                 Ok((work, has_more)) => {
                     (namespaces::work_table(work))
-                    @if *has_more { p { a href=(visit.link(address::NAMESPACES)) { "All namespaces" } } }
+                    @if *has_more {
+                        p { a href=(visit.link(address::NAMESPACES)) { "All namespaces" } }
+                    }
                 },
                 Err(status) => (parts::problem(status)),
+            }
+        }
+        @if status.is_ok() {
+            section #load {
+                h2 { "The last hour" }
+                @match &overview {
+                    Ok(overview) => (plot::all(overview)),
+                    Err(status) => (parts::problem(status)),
+                }
             }
         }
         section #monitor { h2 { "Monitor" } (connect::probes()) }
@@ -153,7 +159,9 @@ fn members(status: &admin::StatusResponse, overview: Option<&admin::OverviewResp
                 }
                 td { @if member.id == status.leader { b { (node.role) } } @else { (node.role) } }
                 td.tight { (member_state(node, report)) }
-                td.number { @if let Some(report) = fresh { (text::number(report.lag)) } @else { "–" } }
+                td.number {
+                    @if let Some(report) = fresh { (text::number(report.lag)) } @else { "–" }
+                }
                 td.number { (fresh.and_then(disk).unwrap_or_else(|| html! { "–" })) }
                 td.number {
                     @match fresh.filter(|report| report.memory_bytes > 0) {

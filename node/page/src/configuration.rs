@@ -25,7 +25,9 @@ pub(crate) async fn show(visit: Visit) -> Response {
                 @for (index, (key, value)) in config.values.iter().enumerate() {
                     tr {
                         th scope="row" { (text::whole(key)) }
-                        td.prose { (text::block(&visit, &format!("value-{index}"), &payload::indent(value))) }
+                        td.prose {
+                            (text::block(&visit, &format!("value-{index}"), &payload::indent(value)))
+                        }
                     }
                 }
             })),

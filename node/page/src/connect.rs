@@ -11,7 +11,8 @@ const CLIENTS: [(&str, &str, &str); 6] = [
     (
         "Python",
         "client = await temporalio.client.Client.connect(\"HOST:PORT\")",
-        "client = await Client.connect(**temporalio.envconfig.ClientConfig.load_client_connect_config())",
+        "config = temporalio.envconfig.ClientConfig.load_client_connect_config()\n\
+         client = await temporalio.client.Client.connect(**config)",
     ),
     (
         "TypeScript",
@@ -72,10 +73,14 @@ pub(crate) fn clients(visit: &Visit) -> Markup {
             "."
         }
         dl.snippets {
-            @for (client, code) in snippets(options) { div { dt { (client) } dd { (text::lines(&code)) } } }
+            @for (client, code) in snippets(options) {
+                div { dt { (client) } dd { (text::lines(&code)) } }
+            }
         }
         @if options.has_login {
-            p.hint { "Temporal's web UI cannot log in with an API key. It needs a provider of JWTs." }
+            p.hint {
+                "Temporal's web UI cannot log in with an API key. It needs a provider of JWTs."
+            }
         }
     }
 }
@@ -113,7 +118,9 @@ fn snippets(options: &Options) -> Vec<(&'static str, String)> {
 }
 
 pub(crate) fn probes() -> Markup {
-    html! { ul.probes { @for (path, what) in PROBES { li { a href=(path) { (path) } " " (what) } } } }
+    html! {
+        ul.probes { @for (path, what) in PROBES { li { a href=(path) { (path) } " " (what) } } }
+    }
 }
 
 #[cfg(test)]

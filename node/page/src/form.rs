@@ -74,7 +74,9 @@ impl Form<'_> {
                 @if let Some(Refusal { status, .. }) = general {
                     (parts::alert(status))
                     @if matches!(status.code(), Code::Unavailable | Code::DeadlineExceeded) {
-                        p { "The request may have arrived. If you send this form again, it acts once." }
+                        p {
+                            "The request may have arrived. You can send it again: it acts once."
+                        }
                     }
                 }
                 input type="hidden" name="request_id" value=(request_id(self.visit));
@@ -111,7 +113,7 @@ impl Form<'_> {
                 "\n" (self.visit.field("input"))
             }
         };
-        let hint = "JSON, such as {\"amount\": 5}. For several arguments, write one value below the other.";
+        let hint = "JSON, such as {\"amount\": 5}. Write several arguments one below the other.";
         self.field("input", "Input (optional)", hint, &control)
     }
 

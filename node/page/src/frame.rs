@@ -91,7 +91,6 @@ pub(crate) fn page(visit: &Visit, mut view: View) -> Response {
     let header = html! {
         .site {
             a.brand href=(visit.link("/")) { "Steadfast" }
-            span.quiet { (text::name(&visit.cluster_name)) }
             a.namespace href=(visit.link(address::NAMESPACES)) {
                 @if visit.namespace.is_empty() { "Namespaces" } @else {
                     span.quiet { "Namespace " } (text::name(&visit.namespace))

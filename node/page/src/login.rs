@@ -139,7 +139,7 @@ pub(crate) async fn log_in(State(site): State<Arc<Site>>, request: Request) -> R
         visit::admit(&Api::new(client)).await
     };
     match checked.await {
-        Ok(_) => set_cookie(&site, &parts, key, local(next)),
+        Ok(()) => set_cookie(&site, &parts, key, local(next)),
         Err(status) if needs_other_key(&status) => {
             form(StatusCode::UNAUTHORIZED, next, Some(&status))
         }

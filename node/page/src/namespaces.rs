@@ -55,17 +55,23 @@ pub(crate) fn work_table(work: &[Work]) -> Markup {
     use WorkflowExecutionStatus::{Completed, Failed, Running, TimedOut};
     let headings = [
         "Namespace",
+        "Task queues",
         "#Running",
         "#Completed",
         "#Failed",
         "#Timed out",
-        "Task queues",
     ];
     let rows = html! {
         @for Work { namespace, counts, queues } in work {
             @let link = |path| Address::new(path).with("namespace", namespace);
             tr data-key=(namespace) {
                 th scope="row" { a href=(link(address::WORKFLOWS)) { (text::name(namespace)) } }
+                td.name {
+                    @match queues {
+                        Ok(queues) => (queues_cell(queues, &link(address::TASK_QUEUES))),
+                        Err(status) => span.quiet { (parts::reason(status)) },
+                    }
+                }
                 @match counts {
                     Ok(counts) => @for status in [Running, Completed, Failed, TimedOut] {
                         td.number {
@@ -81,12 +87,6 @@ pub(crate) fn work_table(work: &[Work]) -> Markup {
                         }
                     },
                     Err(status) => td.quiet colspan="4" { (parts::reason(status)) },
-                }
-                td.prose {
-                    @match queues {
-                        Ok(queues) => (queues_cell(queues, &link(address::TASK_QUEUES))),
-                        Err(status) => span.quiet { (parts::reason(status)) },
-                    }
                 }
             }
         }
@@ -104,7 +104,7 @@ fn queues_cell(listed: &admin::ListTaskQueuesResponse, link: &Address) -> Markup
     names.dedup();
     html! {
         @if names.is_empty() {
-            a href=(link) { "No task lacks a worker" }
+            a href=(link) { "No task waits without a worker" }
         } @else {
             (parts::state(Tone::Bad, "No worker")) " polls "
             a href=(link) {
@@ -132,7 +132,8 @@ async fn list(visit: &Visit) -> Result<View, Status> {
     let rows = html! {
         @for namespace in &listed.namespaces {
             @if let Some(info) = &namespace.namespace_info {
-                @let retention = namespace.config.as_ref().and_then(|it| it.workflow_execution_retention_ttl);
+                @let config = namespace.config.as_ref();
+                @let retention = config.and_then(|it| it.workflow_execution_retention_ttl);
                 tr {
                     th scope="row" {
                         a href=(Address::new(address::WORKFLOWS).with("namespace", &info.name)) {

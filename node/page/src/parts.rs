@@ -62,7 +62,7 @@ pub(crate) fn reason(status: &Status) -> Markup {
     html! {
         @match status.code() {
             Code::Unimplemented => {
-                "This needs a newer program on this node and the leader, or a newer engine version. "
+                "This needs a newer program on the nodes, or a newer engine version. "
             },
             Code::Unavailable => "The cluster cannot answer now: ",
             _ => {},

@@ -128,7 +128,9 @@ async fn view(visit: &Visit, refused: Option<&Status>) -> View {
             section {
                 h2 { @if is_paused { "Next times, if resumed" } @else { "Next times" } }
                 @if info.future_action_times.is_empty() { p.nothing { "None." } }
-                ul.times { @for time in &info.future_action_times { li { (visit.now.stamp(Some(*time))) } } }
+                ul.times {
+                    @for time in &info.future_action_times { li { (visit.now.stamp(Some(*time))) } }
+                }
             }
             section { h2 { "Recent runs" } (recent(visit, &info)) }
         }
@@ -167,18 +169,26 @@ fn facts(visit: &Visit, schedule: &Schedule, info: &ScheduleInfo) -> Markup {
             ("When", text::whole(&schedules::when(&spec))),
             ("From", visit.now.stamp(spec.start_time)),
             ("Until", visit.now.stamp(spec.end_time)),
-            ("Jitter", html! { @if time::length(spec.jitter) > 0 { (time::duration(time::length(spec.jitter))) } }),
+            ("Jitter", html! {
+                @if time::length(spec.jitter) > 0 { (time::duration(time::length(spec.jitter))) }
+            }),
             ("Workflow type", text::whole(&start.workflow_type.unwrap_or_default().name)),
             ("Task queue", text::whole(&start.task_queue.unwrap_or_default().name)),
-            ("Overlap policy", html! { (text::words(schedule.policies.unwrap_or_default().overlap_policy())) }),
+            ("Overlap policy", html! {
+                (text::words(schedule.policies.unwrap_or_default().overlap_policy()))
+            }),
             ("Runs started", html! { (text::number(info.action_count)) }),
-            ("Runs left", html! { @if state.limited_actions { (text::number(state.remaining_actions)) } }),
+            ("Runs left", html! {
+                @if state.limited_actions { (text::number(state.remaining_actions)) }
+            }),
             ("Skipped for overlap", unless_zero(info.overlap_skipped)),
             ("Missed", unless_zero(info.missed_catchup_window)),
             ("Buffered", unless_zero(info.buffer_size)),
             ("Note", html! { @if !state.notes.is_empty() { (text::whole(&state.notes)) } }),
         ]))
-        @if !input.is_empty() { section #arguments { h2 { "Input" } (text::block(visit, "input", &input)) } }
+        @if !input.is_empty() {
+            section #arguments { h2 { "Input" } (text::block(visit, "input", &input)) }
+        }
     }
 }
 
@@ -188,7 +198,9 @@ fn recent(visit: &Visit, info: &ScheduleInfo) -> Markup {
             @if let Some(run) = &action.start_workflow_result {
                 tr data-key=(run.run_id) {
                     th scope="row" {
-                        a href=(visit.run_link(address::WORKFLOW, run)) { (text::name(&run.workflow_id)) }
+                        a href=(visit.run_link(address::WORKFLOW, run)) {
+                            (text::name(&run.workflow_id))
+                        }
                     }
                     td { (parts::run_state(action.start_workflow_status())) }
                     td.tight { (visit.now.stamp(action.actual_time)) }
@@ -199,7 +211,11 @@ fn recent(visit: &Visit, info: &ScheduleInfo) -> Markup {
     html! {
         @if rows.0.is_empty() { p.nothing { "None." } } @else {
             (parts::table("Recent runs", &["Workflow ID", "Status", "Started"], &rows))
-            p { a href=(visit.filter_link("TemporalScheduledById", visit.field("id"))) { "All runs" } }
+            p {
+                a href=(visit.filter_link("TemporalScheduledById", visit.field("id"))) {
+                    "All runs"
+                }
+            }
         }
     }
 }

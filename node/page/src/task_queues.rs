@@ -111,7 +111,9 @@ fn row(visit: &Visit, queue: &admin::TaskQueueSummary) -> Markup {
             td { (queue.kind) }
             td { (parts::state(tone, state)) }
             td.number { (text::number(queue.backlog)) @if queue.backlog_is_lower_bound { "+" } }
-            td.number { @if queue.backlog > 0 { (time::duration(queue.oldest_task_age_ms)) } @else { "–" } }
+            td.number {
+                @if queue.backlog > 0 { (time::duration(queue.oldest_task_age_ms)) } @else { "–" }
+            }
             td.prose {
                 @for poller in shown {
                     div {

@@ -29,7 +29,8 @@ pub(crate) fn duration(ms: impl TryInto<u64>) -> String {
         let ((large, large_size), (small, small_size)) = (pair[0], pair[1]);
         match (seconds / large_size, seconds % large_size / small_size) {
             (0, _) => {}
-            (count, 0) => return format!("{count} {large}"),
+            // Seconds beside many minutes only make a live page restless.
+            (count @ 10.., _) | (count, 0) => return format!("{count} {large}"),
             (count, rest) => return format!("{count} {large} {rest} {small}"),
         }
     }

@@ -39,7 +39,6 @@ pub(crate) struct Visit {
     pub(crate) form: Fields,
     /// Can be empty on the pages of the whole cluster.
     pub(crate) namespace: String,
-    pub(crate) cluster_name: String,
     pub(crate) now: Now,
     _turn: Option<OwnedSemaphorePermit>,
 }
@@ -56,13 +55,13 @@ impl FromRequest<Arc<Site>> for Visit {
             client = client.authorized_by(key);
         }
         let api = Api::new(client);
-        let cluster_name = match admit(&api).await {
-            Ok(name) => name,
+        match admit(&api).await {
+            Ok(()) => {}
             Err(status) if site.options.has_login && login::needs_other_key(&status) => {
                 return Err(login::demand(&parts, &address, &status));
             }
             Err(status) => return Err(refuse(status)),
-        };
+        }
         let mut namespace = address.query.get("namespace").to_owned();
         let (mut form, mut turn) = (Fields::default(), None);
         if !WITHOUT_NAMESPACE.contains(&&*address.path) {
@@ -81,7 +80,6 @@ impl FromRequest<Arc<Site>> for Visit {
             address,
             form,
             namespace,
-            cluster_name,
             _turn: turn,
         })
     }
@@ -148,12 +146,10 @@ pub(crate) async fn receive(site: &Site, mut body: Body) -> Result<Bytes, Status
 }
 
 /// Lets the node check the caller, by a call that any role may make and that needs no leader.
-/// Returns the name of the cluster.
-pub(crate) async fn admit(api: &Api) -> Result<String, Status> {
+pub(crate) async fn admit(api: &Api) -> Result<(), Status> {
     match api.get_cluster_info(wire::GetClusterInfoRequest {}).await {
-        Ok(info) => Ok(info.cluster_name),
-        Err(status) if status.code() == Code::Unimplemented => Ok(String::new()),
-        Err(status) => Err(status),
+        Err(status) if status.code() == Code::Unimplemented => Ok(()),
+        answer => answer.map(drop),
     }
 }
 

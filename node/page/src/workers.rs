@@ -61,7 +61,9 @@ async fn list(visit: &Visit) -> Result<View, Status> {
         (parts::pages(visit, &listed.next_page_token))
         p.hint {
             "Not every SDK sends heartbeats. The "
-            a href=(visit.link(address::TASK_QUEUES)) { "task queues" } " show all workers that poll."
+            a href=(visit.link(address::TASK_QUEUES)) {
+                "task queues"
+            } " show all workers that poll."
         }
     };
     Ok(View::new(TITLE, body))

@@ -57,6 +57,9 @@ fn view(visit: &Visit, run: &Run, page: &Result<events::Page, Status>) -> View {
     let reasons = why::reasons(run, &spans, visit.now);
     let more = reasons.iter().skip(1).take(MORE_REASONS_MAX);
     let more: Vec<_> = more.map(|reason| reason.sentence.clone()).collect();
+    let has_pending = run.is_open() && run.activities.len() + run.children.len() > 0;
+    let data = input_and_outcome(visit, run);
+    let steps = html! { (pending::show(visit, run, &spans)) (timeline::show(visit, run, &spans)) };
     let body = html! {
         .title #title {
             h1 { (text::whole(&run.execution.workflow_id)) }
@@ -64,11 +67,12 @@ fn view(visit: &Visit, run: &Run, page: &Result<events::Page, Status>) -> View {
             (actions(visit, run))
         }
         (parts::notice(visit, &NOTICES))
-        @if let Some(first) = reasons.first() { (parts::summary(first.tone, &first.sentence, &more)) }
+        @if let Some(first) = reasons.first() {
+            (parts::summary(first.tone, &first.sentence, &more))
+        }
         (facts(visit, run))
-        (input_and_outcome(visit, run))
-        (pending::show(visit, run, &spans))
-        (timeline::show(visit, run, &spans))
+        // What explains the sentence comes first.
+        @if has_pending { (steps) (data) } @else { (data) (steps) }
         (events::show(visit, run, &spans, page))
     };
     let view = View::new(&run.execution.workflow_id, body);
@@ -84,13 +88,17 @@ fn actions(visit: &Visit, run: &Run) -> Markup {
     let link = |path| visit.run_link(path, &run.execution);
     html! {
         .buttons {
-            @if run.is_open() { a.button data-key="signal" href=(link(address::SIGNAL)) { "Signal" } }
+            @if run.is_open() {
+                a.button data-key="signal" href=(link(address::SIGNAL)) { "Signal" }
+            }
             a.button data-key="query" href=(link(address::QUERY)) { "Query" }
-            a.button data-key="reset" href=(link(address::RESET)) { "Reset" }
             @if run.is_open() {
                 form data-key="stack" method="post" action=(link(address::QUERY)) {
                     button name="name" value=(message::STACK_TRACE) { "Call stack" }
                 }
+            }
+            a.button data-key="reset" href=(link(address::RESET)) { "Reset" }
+            @if run.is_open() {
                 a.button data-key="cancel" href=(link(address::CANCEL)) { "Cancel" }
                 a.button.danger data-key="terminate" href=(link(address::TERMINATE)) { "Terminate" }
             }
@@ -232,7 +240,9 @@ fn input_and_outcome(visit: &Visit, run: &Run) -> Markup {
     html! {
         .columns #data {
             @for (key, name, block) in blocks.iter().filter(|(.., block)| !block.is_empty()) {
-                section data-key=(key) { h2 { (name) } (text::block(visit, key, block)) }
+                section.wide[*key == "outcome" && outcome_name != "Result"] data-key=(key) {
+                    h2 { (name) } (text::block(visit, key, block))
+                }
             }
         }
     }

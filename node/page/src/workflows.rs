@@ -198,11 +198,15 @@ fn row(visit: &Visit, run: &WorkflowExecutionInfo) -> Markup {
                 }
             }
             td { (parts::run_state(run.status())) }
-            td.name { a.plain href=(visit.filter_link("WorkflowType", kind)) { (text::name(kind)) } }
+            td.name {
+                a.plain href=(visit.filter_link("WorkflowType", kind)) { (text::name(kind)) }
+            }
             td.name { (text::name(&run.task_queue)) }
             td.tight { (visit.now.stamp(run.start_time)) }
             td.number {
-                @if let Some(start_ms) = time::instant(run.start_time) { (time::duration(end_ms - start_ms)) }
+                @if let Some(start_ms) = time::instant(run.start_time) {
+                    (time::duration(end_ms - start_ms))
+                }
             }
         }
     }

@@ -45,7 +45,7 @@ pub(super) fn all(overview: &OverviewResponse) -> Markup {
             b { (text::decimal(last.latency_p99_ms)) } " ms p99, "
             (text::decimal(last.latency_p50_ms)) " ms p50 (dashed)"
         } @else { "No calls now" }
-        span.quiet { " · peak " (text::decimal(latency_peak)) " ms" }
+        " " span.quiet { "· peak " (text::decimal(latency_peak)) " ms" }
     };
     html! {
         .plots {

@@ -1,6 +1,6 @@
 //! Sends a history in the form that the SDKs' replayers read. Memory holds one page at a time.
 
-use super::history::{self, BATCHES_MAX, Order, Page, Source};
+use super::history::{self, Order, Page, Source};
 use super::run::Run;
 use crate::Site;
 use crate::frame::View;
@@ -13,6 +13,8 @@ use http::header;
 use steadfast_gateway::Payloads;
 use tonic::Status;
 
+/// Other views wait while a page is converted.
+const PAGE_EVENTS: usize = 1000;
 /// File systems allow 255 bytes.
 const FILE_NAME_CHARS_MAX: usize = 100;
 
@@ -50,9 +52,9 @@ async fn begin(visit: &Visit) -> Result<Response, Status> {
 
 /// Returns the part of the file that a page makes, and the token of the next page.
 async fn read(site: &Site, source: &Source, token: Bytes) -> Result<(Bytes, Bytes), Status> {
-    let page = source.page(Order::OldestFirst, BATCHES_MAX, token).await?;
+    let page = source.page(Order::OldestFirst, PAGE_EVENTS, token).await?;
     let next_token = page.next_token.clone();
-    let bytes = page.events.iter().map(prost::Message::encoded_len).sum();
+    let bytes = page.events.iter().map(|event| event.bytes.len()).sum();
     let text = site.room.convert(bytes, move || write(&page)).await??;
     Ok((site.room.hold(text.into_bytes())?, next_token))
 }
@@ -60,11 +62,11 @@ async fn read(site: &Site, source: &Source, token: Bytes) -> Result<(Bytes, Byte
 fn write(page: &Page) -> Result<String, Status> {
     let mut text = String::new();
     for event in &page.events {
-        text += match event.event_id {
+        text += match event.id {
             1 => "{\"events\":[\n",
             _ => ",\n",
         };
-        text += &history::to_json(event, Payloads::Long)?;
+        text += &history::to_json(&event.bytes, Payloads::Long)?;
     }
     if page.next_token.is_empty() {
         text += "\n]}\n";

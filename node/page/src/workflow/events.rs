@@ -7,13 +7,13 @@ use crate::address::{self, Address};
 use crate::visit::Visit;
 use crate::{parts, payload, text, time};
 use maud::{Markup, html};
+use prost::Message;
 use steadfast_gateway::Payloads;
 use steadfast_proto::temporal::history::v1::HistoryEvent;
 use steadfast_proto::temporal::history::v1::history_event::Attributes as Is;
 use tonic::Status;
 
-/// About a hundred events.
-const PAGE_BATCHES: i32 = 50;
+const PAGE_EVENTS: usize = 100;
 /// One batch can have thousands of events. The next page then continues inside the same batches.
 const EVENTS_MAX: usize = 200;
 
@@ -31,24 +31,19 @@ fn order(visit: &Visit) -> Order {
 
 pub(super) async fn read(visit: &Visit, source: &Source) -> Result<Page, Status> {
     let (order, token) = (order(visit), visit.address.query.page_token()?);
-    let history::Page {
-        mut events,
-        next_token,
-    } = source.page(order, PAGE_BATCHES, token).await?;
+    let mut page = source.page(order, PAGE_EVENTS, token).await?;
     if let Ok(after) = visit.field("after").parse::<i64>() {
-        events.retain(|event| match order {
-            Order::OldestFirst => event.event_id > after,
-            Order::NewestFirst => event.event_id < after,
+        page.events.retain(|event| match order {
+            Order::OldestFirst => event.id > after,
+            Order::NewestFirst => event.id < after,
         });
     }
-    let here = visit.here().with("whole", "");
-    let next = if events.len() > EVENTS_MAX {
-        events.truncate(EVENTS_MAX);
-        events
-            .last()
-            .map(|last| here.with("after", &last.event_id.to_string()))
-    } else {
-        (!next_token.is_empty()).then(|| here.page(&next_token))
+    let (events, here) = (page.decode(EVENTS_MAX)?, visit.here().with("whole", ""));
+    let next = match events.last() {
+        Some(last) if events.len() < page.events.len() => {
+            Some(here.with("after", &last.event_id.to_string()))
+        }
+        _ => (!page.next_token.is_empty()).then(|| here.page(&page.next_token)),
     };
     Ok(Page { events, next })
 }
@@ -75,7 +70,9 @@ pub(super) fn show(
                             aria-current=[(order(visit) == choice).then_some("true")] { (label) }
                     }
                 }
-                .buttons { a.button href=(visit.run_link(address::DOWNLOAD, &run.execution)) { "Download" } }
+                .buttons {
+                    a.button href=(visit.run_link(address::DOWNLOAD, &run.execution)) { "Download" }
+                }
             }
             @match page {
                 Ok(page) => {
@@ -84,7 +81,8 @@ pub(super) fn show(
                         @if !is_first { a href={ (first) "#events" } { "First page" } }
                         @if let Some(next) = &page.next {
                             // A token belongs to one run.
-                            a rel="next" href={ (next.clone().with("run", &run.execution.run_id)) "#events" } {
+                            @let next = next.clone().with("run", &run.execution.run_id);
+                            a rel="next" href={ (next) "#events" } {
                                 "Next page"
                             }
                         }
@@ -106,17 +104,20 @@ fn line(visit: &Visit, run: &Run, spans: &Spans<'_>, event: &HistoryEvent) -> Ma
     let is_bad = kind.ends_with("Failed") || kind.ends_with("TimedOut");
     let is_routine = kind.starts_with("WorkflowTask") && !is_bad;
     html! {
-        details.event.routine[is_routine].failed[is_bad] data-key=(key) open[visit.field("whole") == key] {
+        details.event.routine[is_routine].failed[is_bad] data-key=(key)
+            open[visit.field("whole") == key] {
             summary {
                 span.id { (id) } " "
-                span.when { @if let Some(ms) = time::instant(event.event_time) { (visit.now.exact(ms)) } } " "
+                span.when {
+                    @if let Some(ms) = time::instant(event.event_time) { (visit.now.exact(ms)) }
+                } " "
                 span.kind { (kind) } " "
                 span.gist {
                     @if let Some(span) = span { b { (text::name(span.name)) } " " }
                     (text::name(&attributes.map(gist).unwrap_or_default()))
                 }
             }
-            @match history::to_json(event, Payloads::Short) {
+            @match history::to_json(&event.encode_to_vec(), Payloads::Short) {
                 Ok(json) => (text::block(visit, &key, &payload::indent(&json))),
                 Err(status) => (parts::problem(&status)),
             }

@@ -69,7 +69,9 @@ async fn query_page(visit: &Visit, refusal: Option<&Refusal>, answer: Markup) ->
         title: "Run a query",
         button: "Run the query",
         is_final: false,
-        fields: html! { (form.line("name", "Query name", &hint, &[STACK_TRACE, METADATA])) (form.input()) },
+        fields: html! {
+            (form.line("name", "Query name", &hint, &[STACK_TRACE, METADATA])) (form.input())
+        },
         answer,
     };
     action::page(&form, action).await

@@ -9,10 +9,11 @@ use maud::{Markup, html};
 use std::cmp::Reverse;
 use steadfast_proto::temporal::common::v1::WorkflowExecution;
 use steadfast_proto::temporal::enums::v1::PendingActivityState;
-use steadfast_proto::temporal::workflow::v1::PendingActivityInfo;
+use steadfast_proto::temporal::workflow::v1::{PendingActivityInfo, PendingChildExecutionInfo};
 
 /// Limits each table until the visitor asks for all. The server limits what a run can have.
 const ROWS_MAX: usize = 20;
+const CHILD_HEADINGS: [&str; 3] = ["Workflow ID", "Type", "When this run closes"];
 
 pub(super) fn show(visit: &Visit, run: &Run, spans: &Spans<'_>) -> Markup {
     if !run.is_open() {
@@ -26,19 +27,25 @@ pub(super) fn show(visit: &Visit, run: &Run, spans: &Spans<'_>) -> Markup {
     let rest = |count: usize| {
         html! {
             @if count > rows_max {
-                p { a href=(visit.here().with("pending", "all")) { "Show all " (text::number(count as u64)) } }
+                p {
+                    a href=(visit.here().with("pending", "all")) {
+                        "Show all " (text::number(count as u64))
+                    }
+                }
             }
         }
     };
     let mut activities: Vec<_> = run.activities.iter().collect();
     activities.sort_by_key(|activity| Reverse(activity.attempt));
-    let headings = ["Activity", "State", "#Attempt", "Task queue", "Details"];
+    let headings = ["Activity", "State", "Task queue", "Details"];
     html! {
         @if !activities.is_empty() {
-            section #activities {
+            section.stacks #activities {
                 h2 { "Pending activities" }
                 (parts::table("Pending activities", &headings, &html! {
-                    @for activity in activities.iter().take(rows_max) { (activity_row(visit, activity)) }
+                    @for activity in activities.iter().take(rows_max) {
+                        (activity_row(visit, activity))
+                    }
                 }))
                 (rest(activities.len()))
             }
@@ -46,20 +53,32 @@ pub(super) fn show(visit: &Visit, run: &Run, spans: &Spans<'_>) -> Markup {
         @if !run.children.is_empty() {
             section #children {
                 h2 { "Pending children" }
-                (parts::table("Pending children", &["Workflow ID", "Type", "When this run closes"], &html! {
+                (parts::table("Pending children", &CHILD_HEADINGS, &html! {
                     @for child in run.children.iter().take(rows_max) {
-                        @let (workflow_id, run_id) = (child.workflow_id.clone(), child.run_id.clone());
-                        @let own = visit.run_link(address::WORKFLOW, &WorkflowExecution { workflow_id, run_id });
-                        @let link = spans.get(&child.initiated_id).and_then(|span| span.link(visit));
-                        tr data-key=(child.initiated_id) {
-                            th scope="row" { a href=(link.unwrap_or(own)) { (text::name(&child.workflow_id)) } }
-                            td.name { (text::name(&child.workflow_type_name)) }
-                            td { (text::words(child.parent_close_policy())) }
-                        }
+                        (child_row(visit, spans, child))
                     }
                 }))
                 (rest(run.children.len()))
             }
+        }
+    }
+}
+
+fn child_row(visit: &Visit, spans: &Spans<'_>, child: &PendingChildExecutionInfo) -> Markup {
+    let run = WorkflowExecution {
+        workflow_id: child.workflow_id.clone(),
+        run_id: child.run_id.clone(),
+    };
+    // Only the events know whether a child is in another namespace.
+    let link = spans
+        .get(&child.initiated_id)
+        .and_then(|span| span.link(visit));
+    let link = link.unwrap_or_else(|| visit.run_link(address::WORKFLOW, &run));
+    html! {
+        tr data-key=(child.initiated_id) {
+            th scope="row" { a href=(link) { (text::name(&child.workflow_id)) } }
+            td.name { (text::name(&child.workflow_type_name)) }
+            td { (text::words(child.parent_close_policy())) }
         }
     }
 }
@@ -98,11 +117,18 @@ fn activity_row(visit: &Visit, activity: &PendingActivityInfo) -> Markup {
                 (text::name(type_of(activity))) " "
                 span.quiet { "ID " (text::name(&activity.activity_id)) }
             }
-            td { (parts::state(tone, words)) }
-            td.number {
-                (activity.attempt) @if activity.maximum_attempts > 0 { " of " (activity.maximum_attempts) }
+            td {
+                (parts::state(tone, words))
+                span.quiet {
+                    ", attempt " (activity.attempt)
+                    @if activity.maximum_attempts > 0 { " of " (activity.maximum_attempts) }
+                }
             }
-            td.name { a href=(visit.link(address::TASK_QUEUES).with("name", queue)) { (text::name(queue)) } }
+            td.name {
+                a href=(visit.link(address::TASK_QUEUES).with("name", queue)) {
+                    (text::name(queue))
+                }
+            }
             td.prose {
                 (parts::facts(&[
                     ("Next attempt", now.stamp(activity.next_attempt_schedule_time)),
@@ -117,7 +143,9 @@ fn activity_row(visit: &Visit, activity: &PendingActivityInfo) -> Markup {
                 }
                 @if !progress.is_empty() {
                     @let line = payload::line(activity.heartbeat_details.as_ref());
-                    (fold(html! { "Progress: " (text::name(&line)) }, format!("progress-{key}"), &progress))
+                    (fold(html! {
+                        "Progress: " (text::name(&line))
+                    }, format!("progress-{key}"), &progress))
                 }
             }
         }

@@ -18,8 +18,8 @@ use steadfast_proto::temporal::history::v1::HistoryEvent;
 use steadfast_proto::temporal::workflowservice::v1 as wire;
 use tonic::Status;
 
-/// The first workflow task ends within these batches, unless many signals came before it.
-const FIRST_BATCHES: i32 = 20;
+/// The first workflow task ends within these events, unless many signals came before it.
+const FIRST_EVENTS: usize = 50;
 
 pub(crate) async fn ask(visit: Visit) -> Response {
     page(&visit, None).await
@@ -28,9 +28,10 @@ pub(crate) async fn ask(visit: Visit) -> Response {
 /// Returns the first and the newest ends of workflow tasks, each with a label.
 async fn read_points(visit: &Visit) -> Result<BTreeMap<i64, String>, Status> {
     let source = Source::of(visit, &Run::describe(visit).await?);
-    let first = source.page(Order::OldestFirst, FIRST_BATCHES, Bytes::new());
+    let first = source.page(Order::OldestFirst, FIRST_EVENTS, Bytes::new());
     let (first, recent) = tokio::try_join!(first, read_recent(&source))?;
-    Ok(points(&first.events, visit.now)
+    let first = first.decode(FIRST_EVENTS)?;
+    Ok(points(&first, visit.now)
         .chain(points(&recent, visit.now))
         .collect())
 }
@@ -73,7 +74,9 @@ async fn page(visit: &Visit, refusal: Option<&Refusal>) -> Response {
     }
     let select = html! {
         select #event name="event" required aria-describedby="event-hint" {
-            @for (id, label) in points.iter().rev() { option value=(id) selected[chosen == Some(*id)] { (label) } }
+            @for (id, label) in points.iter().rev() {
+                option value=(id) selected[chosen == Some(*id)] { (label) }
+            }
         }
     };
     let hint = match points.is_empty() {
@@ -90,7 +93,8 @@ async fn page(visit: &Visit, refusal: Option<&Refusal>) -> Response {
         (form.field("event", "Workflow task to go back to", hint, &select))
         (form.line("reason", "Reason (optional)", "The history keeps it.", &[]))
         label.choice {
-            input type="checkbox" name="drop_messages" checked[!visit.field("drop_messages").is_empty()];
+            input type="checkbox" name="drop_messages"
+                checked[!visit.field("drop_messages").is_empty()];
             " Drop the later signals and updates, and do not send them to the new run"
         }
     };

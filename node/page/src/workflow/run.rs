@@ -1,11 +1,10 @@
 //! What the page knows about a run. The work to read it does not grow with the history.
 
-use super::history::{BATCHES_MAX, Order, Source};
+use super::history::{Order, Source};
 use crate::api::SIDE_LIMIT;
 use crate::time;
 use crate::visit::Visit;
 use bytes::Bytes;
-use prost::Message;
 use std::collections::{BTreeMap, BTreeSet};
 use steadfast_proto::temporal::common::v1::WorkflowExecution;
 use steadfast_proto::temporal::enums::v1::{
@@ -85,9 +84,8 @@ impl Run {
             read_recent(&source),
             self.read_polls(visit),
         );
-        let first = first
-            .ok()
-            .and_then(|page| page.events.into_iter().next()?.attributes);
+        let first = first.and_then(|page| page.decode(1)).ok();
+        let first = first.and_then(|mut events| events.pop()?.attributes);
         if let Some(Attributes::WorkflowExecutionStartedEventAttributes(started)) = first {
             self.started = Some(started);
         }
@@ -214,9 +212,15 @@ pub(super) fn type_of(activity: &workflow::PendingActivityInfo) -> &str {
 pub(super) async fn read_recent(source: &Source) -> Result<Vec<HistoryEvent>, Status> {
     let (mut events, mut token, mut bytes) = (Vec::new(), Bytes::new(), 0);
     for _ in 0..RECENT_PAGES_MAX {
-        let page = source.page(Order::NewestFirst, BATCHES_MAX, token).await?;
-        bytes += page.events.iter().map(Message::encoded_len).sum::<usize>();
-        events.extend(page.events);
+        let page = source
+            .page(Order::NewestFirst, RECENT_EVENTS_MAX, token)
+            .await?;
+        bytes += page
+            .events
+            .iter()
+            .map(|event| event.bytes.len())
+            .sum::<usize>();
+        events.extend(page.decode(RECENT_EVENTS_MAX - events.len())?);
         token = page.next_token;
         if token.is_empty() || events.len() >= RECENT_EVENTS_MAX || bytes >= RECENT_BYTES_MAX {
             break;

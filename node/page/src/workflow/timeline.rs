@@ -22,7 +22,10 @@ impl Scale {
         let percent = |ms: i64| 100.0 * (ms - self.0) as f64 / (self.1 - self.0).max(1) as f64;
         let x = percent(from_ms).clamp(0.0, 100.0 - BAR_PERCENT_MIN);
         let width = (percent(to_ms).min(100.0) - x).max(BAR_PERCENT_MIN);
-        html! { rect class=(class) x=(format!("{x:.1}%")) width=(format!("{width:.1}%")) height="100%" rx="2" {} }
+        html! {
+            rect class=(class) x=(format!("{x:.1}%")) width=(format!("{width:.1}%"))
+                height="100%" rx="2" {}
+        }
     }
 }
 
@@ -49,7 +52,7 @@ pub(super) fn show(visit: &Visit, run: &Run, spans: &Spans<'_>) -> Markup {
     );
     let axis = format!("{} to {}", visit.now.text(scale.0), visit.now.text(scale.1));
     html! {
-        section.timeline #timeline {
+        section.timeline.stacks #timeline {
             h2 { "Timeline" }
             (parts::table("Timeline", &["Step", "State", "Began", "#Took", &axis], &html! {
                 @for (id, span) in &shown { (row(visit, run, **id, span, scale)) }
@@ -94,16 +97,24 @@ fn row(visit: &Visit, run: &Run, id: i64, span: &Span<'_>, scale: Scale) -> Mark
                 }
                 @if !span.summary.is_empty() { " " span.quiet { (text::name(&span.summary)) } }
             }
-            td.tight { (parts::state(tone, &state)) @if attempt > 1 { span.quiet { ", attempt " (attempt) } } }
+            td.tight {
+                (parts::state(tone, &state)) @if attempt > 1 {
+                    span.quiet { ", attempt " (attempt) }
+                }
+            }
             td.tight { (visit.now.exact(span.begin_ms)) }
             td.number {
-                @if !matches!(span.kind, Kind::Signal | Kind::Marker) { (time::duration(end_ms - span.begin_ms)) }
+                @if !matches!(span.kind, Kind::Signal | Kind::Marker) {
+                    (time::duration(end_ms - span.begin_ms))
+                }
             }
             td.bar {
                 // The other cells say the same in words.
                 svg class=(tone.class()) aria-hidden="true" {
                     (scale.bar(span.begin_ms, end_ms, "waits"))
-                    @if let Some(started_ms) = started_ms { (scale.bar(started_ms, end_ms, "runs")) }
+                    @if let Some(started_ms) = started_ms {
+                        (scale.bar(started_ms, end_ms, "runs"))
+                    }
                 }
             }
         }

@@ -18,6 +18,8 @@ use steadfast_proto::temporal::history::v1::history_event::Attributes;
 
 /// A long poll takes a minute, so a worker with a free slot polls more often than this.
 const POLL_INTERVAL_MAX_MS: i64 = 75_000;
+/// A shorter time without a poll is not worth a word.
+const POLL_PAUSE_MS: i64 = 5000;
 
 /// The order in which reasons are shown: what needs a person comes first.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -118,8 +120,25 @@ fn no_worker(run: &Run, kind: TaskQueueType, name: &str, now: Now) -> Option<Mar
     match *run.last_polls.get(&(kind, name.to_owned()))? {
         None => Some(html! { "No worker polls the queue " (bold(name)) }),
         Some(at_ms) => (now.0 - at_ms > POLL_INTERVAL_MAX_MS).then(|| {
-            html! { "No worker has polled the queue " (bold(name)) " for " (time::duration(now.0 - at_ms)) }
+            html! {
+                "No worker has polled the queue " (bold(name)) " for "
+                (time::duration(now.0 - at_ms))
+            }
         }),
+    }
+}
+
+/// Ends a sentence about a queued task. A busy worker and one that has just died look alike.
+fn last_poll_of(run: &Run, kind: TaskQueueType, name: &str, now: Now) -> Markup {
+    let at_ms = run
+        .last_polls
+        .get(&(kind, name.to_owned()))
+        .copied()
+        .flatten();
+    html! {
+        @if let Some(at_ms) = at_ms.filter(|at_ms| now.0 - at_ms >= POLL_PAUSE_MS) {
+            "; the last poll was " (now.relative(at_ms))
+        }
     }
 }
 
@@ -135,7 +154,8 @@ fn quarantine(run: &Run) -> Option<Reason> {
         .iter()
         .find_map(|problem| problem.strip_prefix("cause="));
     let sentence = html! {
-        "The run is in quarantine until an operator releases it: " (quoted(cause.unwrap_or_default())) "."
+        "The run is in quarantine until an operator releases it: "
+        (quoted(cause.unwrap_or_default())) "."
     };
     Some(reason(Rank::Stopped, sentence))
 }
@@ -166,7 +186,9 @@ fn workflow_task(run: &Run, now: Now) -> Vec<Reason> {
                 Some(WorkflowTaskFailedCause::NonDeterministicError) => {
                     "fails, because the code does not match the history (nondeterminism)"
                 },
-                Some(WorkflowTaskFailedCause::WorkflowWorkerUnhandledFailure) => "fails in the workflow's code",
+                Some(WorkflowTaskFailedCause::WorkflowWorkerUnhandledFailure) => {
+                    "fails in the workflow's code"
+                },
                 Some(cause) => { "fails (" (text::words(cause).to_lowercase()) ")" },
             }
             @if task.attempt > 1 { ", and is at attempt " (task.attempt) }
@@ -180,9 +202,11 @@ fn workflow_task(run: &Run, now: Now) -> Vec<Reason> {
     }
     if reasons.is_empty() {
         let sentence = html! {
-            @if is_started { "A worker has been running the workflow's code since " (since) "." } @else {
+            @if is_started {
+                "A worker has been running the workflow's code since " (since) "."
+            } @else {
                 "The workflow task has waited for a free worker of the queue " (bold(queue))
-                " since " (since) "."
+                " since " (since) (last_poll_of(run, TaskQueueType::Workflow, queue, now)) "."
             }
         };
         reasons.push(reason(Rank::Working, sentence));
@@ -207,7 +231,9 @@ fn delayed_start(run: &Run, now: Now) -> Option<Reason> {
     Some(if started.initiator() == ContinueAsNewInitiator::Retry {
         let sentence = html! {
             "Attempt " (started.attempt) " of the workflow starts at " (at)
-            @if let Some(failure) = &started.continued_failure { ", after " (quoted(payload::cause(failure))) }
+            @if let Some(failure) = &started.continued_failure {
+                ", after " (quoted(payload::cause(failure)))
+            }
             "."
         };
         reason(Rank::Failing, sentence)

@@ -1,6 +1,6 @@
 //! Why a pending activity has not ended.
 
-use super::{Rank, Reason, bold, no_worker, quoted, reason};
+use super::{Rank, Reason, bold, last_poll_of, no_worker, quoted, reason};
 use crate::payload;
 use crate::text;
 use crate::time::{self, Now};
@@ -62,7 +62,8 @@ fn sentence(run: &Run, activity: &PendingActivityInfo, now: Now) -> Markup {
             (absent) ", where the activity " (name) " has waited since " (queued)
         } @else if activity.state() == PendingActivityState::Paused {
             "The activity " (name) " is paused"
-            @if let Some(PausedBy::Manual(by)) = activity.pause_info.as_ref().and_then(|it| it.paused_by.as_ref()) {
+            @let pause = activity.pause_info.as_ref();
+            @if let Some(PausedBy::Manual(by)) = pause.and_then(|it| it.paused_by.as_ref()) {
                 @if !by.reason.is_empty() { " because of " (quoted(&by.reason)) }
             }
         } @else if activity.state() == PendingActivityState::CancelRequested {
@@ -72,10 +73,17 @@ fn sentence(run: &Run, activity: &PendingActivityInfo, now: Now) -> Markup {
         } @else if activity.state() == PendingActivityState::Scheduled {
             (subject) " has waited for a free worker of the queue " (bold(queue_of(activity)))
             " since " (queued)
+            @if activity.last_failure.is_none() {
+                (last_poll_of(run, TaskQueueType::Activity, queue_of(activity), now))
+            }
         } @else {
             (subject) " has been running since " (now.stamp(activity.last_started_time))
-            @if !activity.last_worker_identity.is_empty() { " on " (text::name(&activity.last_worker_identity)) }
+            @if !activity.last_worker_identity.is_empty() {
+                " on " (text::name(&activity.last_worker_identity))
+            }
         }
-        @if let Some(failure) = &activity.last_failure { ", after " (quoted(payload::cause(failure))) }
+        @if let Some(failure) = &activity.last_failure {
+            ", after " (quoted(payload::cause(failure)))
+        }
     }
 }

@@ -258,7 +258,8 @@ fn an_activity_says_what_it_does() {
         ),
         (
             |run| _ = activity(run, Scheduled),
-            "The activity charge has waited for a free worker",
+            "The activity charge has waited for a free worker of the queue orders since 11:59:00 \
+             (1 min ago); the last poll was 1 min ago.",
         ),
         (
             |run| _ = activity(run, Paused),

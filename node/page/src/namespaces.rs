@@ -16,7 +16,8 @@ use tonic::Status;
 
 const PAGE_SIZE: i32 = 200;
 /// Queues without a worker come first in the list, so a short page finds them.
-const QUEUES_READ: u32 = 3;
+const QUEUES_READ: u32 = 20;
+const QUEUES_NAMED: usize = 3;
 
 pub(crate) struct Work {
     namespace: String,
@@ -100,18 +101,21 @@ fn queues_cell(listed: &admin::ListTaskQueuesResponse, link: &Address) -> Markup
         .filter(|it| task_queues::lacks_worker(it))
         .map(|it| &it.name)
         .collect();
-    let may_have_more = names.len() == listed.task_queues.len();
+    names.sort();
     names.dedup();
     html! {
         @if names.is_empty() {
-            a href=(link) { "No task waits without a worker" }
+            a href=(link) {
+                @if listed.next_page_token.is_empty() { "No task waits without a worker" }
+                @else { "All queues" }
+            }
         } @else {
             (parts::state(Tone::Bad, "No worker")) " polls "
             a href=(link) {
-                @for (index, name) in names.iter().enumerate() {
+                @for (index, name) in names.iter().take(QUEUES_NAMED).enumerate() {
                     @if index > 0 { ", " } (text::name(name))
                 }
-                @if may_have_more && !listed.next_page_token.is_empty() { ", …" }
+                @if names.len() > QUEUES_NAMED { ", …" }
             }
         }
     }

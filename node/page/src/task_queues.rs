@@ -15,11 +15,13 @@ const REFRESH_SECONDS: u32 = 3;
 const POLLERS_SHOWN: usize = 3;
 /// A task that has waited this long for busy workers deserves a look.
 const SLOW_MS: u64 = 60_000;
-/// A long poll takes a minute, so a leader knows all workers only after this time.
-const POLLS_KNOWN_MS: u64 = 60_000;
+/// A long poll takes a minute, so a worker with a free slot polls more often than this.
+pub(crate) const POLL_INTERVAL_MAX_MS: u64 = 75_000;
 
+/// The server remembers a poller for minutes after its worker has died.
 pub(crate) fn lacks_worker(queue: &admin::TaskQueueSummary) -> bool {
-    queue.backlog > 0 && queue.poller_count == 0
+    let mut ages = queue.pollers.iter().map(|poller| poller.last_poll_age_ms);
+    queue.backlog > 0 && ages.all(|age_ms| age_ms > POLL_INTERVAL_MAX_MS)
 }
 
 pub(crate) async fn show(visit: Visit) -> Response {
@@ -36,7 +38,8 @@ async fn list(visit: &Visit) -> Result<View, Status> {
         page_token: visit.address.query.page_token()?,
         name_prefix: visit.field("name").to_owned(),
     };
-    let listed = visit.api.list_task_queues(request).await?;
+    let mut listed = visit.api.list_task_queues(request).await?;
+    listed.task_queues.sort_by_key(|queue| !lacks_worker(queue));
     let headings = [
         "Queue",
         "Tasks",
@@ -85,7 +88,7 @@ fn verdict(listed: &admin::ListTaskQueuesResponse) -> Markup {
             html! { "This page has " (text::count(others, "more queue")) " without a worker." },
         );
     }
-    if listed.polls_known_ms < POLLS_KNOWN_MS {
+    if listed.polls_known_ms < POLL_INTERVAL_MAX_MS {
         more.push(html! {
             "The leader took office " (time::duration(listed.polls_known_ms))
             " ago, and knows only the polls since then."

@@ -67,7 +67,7 @@ impl Now {
         match ms - self.0 {
             ahead @ 1000.. => format!("in {}", duration(ahead)),
             behind @ ..=-1000 => format!("{} ago", duration(-behind)),
-            _ => "now".to_owned(),
+            _ => "just now".to_owned(),
         }
     }
 

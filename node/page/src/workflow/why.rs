@@ -7,6 +7,7 @@ mod tests;
 use super::run::Run;
 use super::spans::{Kind, Spans};
 use crate::parts::{self, Tone};
+use crate::task_queues::POLL_INTERVAL_MAX_MS;
 use crate::time::{self, Now};
 use crate::{payload, text};
 use maud::{Markup, html};
@@ -16,8 +17,6 @@ use steadfast_proto::temporal::enums::v1::{
 };
 use steadfast_proto::temporal::history::v1::history_event::Attributes;
 
-/// A long poll takes a minute, so a worker with a free slot polls more often than this.
-const POLL_INTERVAL_MAX_MS: i64 = 75_000;
 /// A shorter time without a poll is not worth a word.
 const POLL_PAUSE_MS: i64 = 5000;
 
@@ -119,7 +118,7 @@ fn and_others(count: usize) -> Markup {
 fn no_worker(run: &Run, kind: TaskQueueType, name: &str, now: Now) -> Option<Markup> {
     match *run.last_polls.get(&(kind, name.to_owned()))? {
         None => Some(html! { "No worker polls the queue " (bold(name)) }),
-        Some(at_ms) => (now.0 - at_ms > POLL_INTERVAL_MAX_MS).then(|| {
+        Some(at_ms) => (now.0 - at_ms > POLL_INTERVAL_MAX_MS as i64).then(|| {
             html! {
                 "No worker has polled the queue " (bold(name)) " for "
                 (time::duration(now.0 - at_ms))
@@ -316,9 +315,9 @@ fn outcome(run: &Run, now: Now) -> Markup {
         !run.next_run_id().is_empty() && run.info.status() != Status::ContinuedAsNew;
     html! {
         "The workflow " (verb) " at " (now.stamp(run.info.close_time))
+        @if !message.is_empty() { ": " (quoted(message)) }
         @if has_successor { ", and a new run follows" }
         @if !run.extended.reset_run_id.is_empty() { ", and a reset made a new run" }
-        @if !message.is_empty() { ": " (quoted(message)) }
         "."
     }
 }

@@ -402,7 +402,7 @@ fn a_closed_run_shows_its_outcome() {
                     Attributes::WorkflowExecutionFailedEventAttributes(failed),
                 );
             },
-            "The workflow failed at 11:59:00 (1 min ago), and a new run follows: “card declined”.",
+            "The workflow failed at 11:59:00 (1 min ago): “card declined”, and a new run follows.",
         ),
     ]);
 }

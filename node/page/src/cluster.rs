@@ -22,7 +22,10 @@ const DISK_FREE_PERCENT_LOW: u64 = 10;
 pub(crate) async fn show(visit: Visit) -> Response {
     let api = visit.api.within(SIDE_LIMIT);
     let status = visit.api.status(admin::StatusRequest {}).await;
-    let has_no_leader = status.as_ref().is_ok_and(|status| status.leader == 0);
+    // A node without a majority can still name its last leader.
+    let has_no_leader = status
+        .as_ref()
+        .is_ok_and(|status| status.leader == 0 || sentence(status).0 == Tone::Bad);
     let (health, overview, work) = tokio::join!(
         api.health(admin::HealthRequest {}),
         api.overview(admin::OverviewRequest {}),

@@ -97,6 +97,7 @@ pub(crate) fn page(visit: &Visit, mut view: View) -> Response {
                 }
             }
             .updates {
+                span.quiet { "Times in UTC" }
                 button #pause type="button" hidden { "Pause updates" }
                 @if visit.site.options.has_login {
                     form method="post" action=(address::LOGOUT) { button { "Log out" } }
@@ -112,7 +113,7 @@ pub(crate) fn page(visit: &Visit, mut view: View) -> Response {
     };
     view.body = html! {
         (view.body)
-        p.as-of #as-of { "As of " (visit.now.exact(visit.now.0)) ". All times are UTC." }
+        p.as-of #as-of { "As of " (visit.now.exact(visit.now.0)) " UTC." }
     };
     match visit.site.room.hold(document(&header, &view).into_bytes()) {
         Ok(page) => (view.code, Html(page)).into_response(),

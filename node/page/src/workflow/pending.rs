@@ -87,7 +87,7 @@ fn child_row(visit: &Visit, spans: &Spans<'_>, child: &PendingChildExecutionInfo
 pub(super) fn state(activity: &PendingActivityInfo) -> (Tone, &'static str) {
     let is_delayed = time::instant(activity.next_attempt_schedule_time).is_some();
     match activity.state() {
-        PendingActivityState::Scheduled if is_delayed => (Tone::Warning, "Backs off"),
+        PendingActivityState::Scheduled if is_delayed => (Tone::Warning, "Waits to retry"),
         PendingActivityState::Scheduled | PendingActivityState::Unspecified => {
             (Tone::Active, "Queued")
         }

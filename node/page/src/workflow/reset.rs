@@ -74,6 +74,7 @@ async fn page(visit: &Visit, refusal: Option<&Refusal>) -> Response {
     }
     let select = html! {
         select #event name="event" required aria-describedby="event-hint" {
+            option value="" { "Choose a task" }
             @for (id, label) in points.iter().rev() {
                 option value=(id) selected[chosen == Some(*id)] { (label) }
             }

@@ -54,7 +54,7 @@ pub(super) fn show(visit: &Visit, run: &Run, spans: &Spans<'_>) -> Markup {
     html! {
         section.timeline.stacks #timeline {
             h2 { "Timeline" }
-            (parts::table("Timeline", &["Step", "State", "Began", "#Took", &axis], &html! {
+            (parts::table("Timeline", &["Step", "State", "Began", "#Duration", &axis], &html! {
                 @for (id, span) in &shown { (row(visit, run, **id, span, scale)) }
             }))
             @if !is_whole { p.hint { "These are the newest steps. The events below have all." } }

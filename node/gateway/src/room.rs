@@ -21,7 +21,7 @@ const REQUESTS_BYTES_MAX: usize = 32 << 20;
 /// Limits all answers that wait for their clients.
 const ANSWERS_BYTES_MAX: usize = 64 << 20;
 /// A text up to this size is not counted, so large ones never hold up the usual calls.
-const SMALL_BYTES: usize = 16 << 10;
+pub(crate) const SMALL_BYTES: usize = 16 << 10;
 /// A conversion of up to this size is too short to be worth another thread.
 const INLINE_BYTES: usize = 1 << 10;
 

@@ -172,6 +172,15 @@ async fn stalled_bodies_fill_their_room_and_hold_up_no_small_request() {
 }
 
 #[tokio::test]
+async fn the_large_body_of_a_stranger_is_not_parsed() {
+    let refuses = Stack::new(tower::service_fn(|_| async {
+        Ok(tonic::Status::permission_denied("no key").into_http())
+    }));
+    let sent = request("POST", SIGNAL, "{".repeat(16 << 10));
+    assert_eq!(send(&router(refuses), sent).await.0, 403);
+}
+
+#[tokio::test]
 async fn a_body_without_an_end_is_refused() {
     let chunks = stream::repeat(Ok::<_, Infallible>(Bytes::from(vec![b' '; 1 << 20])));
     let sent = request("POST", SIGNAL, Body::from_stream(chunks));

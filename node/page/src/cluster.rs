@@ -34,10 +34,12 @@ pub(crate) async fn show(visit: Visit) -> Response {
     let is_empty = work
         .as_ref()
         .is_ok_and(|(work, has_more)| !has_more && work.iter().all(namespaces::Work::is_empty));
+    let listed = work.iter().flat_map(|(work, _)| work);
+    let warnings: Vec<_> = listed.filter_map(namespaces::Work::warning).collect();
     let body = html! {
         h1 { "Cluster" @if let Ok(status) = &status { " " (text::name(&status.cluster_name)) } }
         @match &status {
-            Ok(status) => (verdict(status, health.as_ref().ok())),
+            Ok(status) => (verdict(status, health.as_ref().ok(), warnings)),
             Err(status) if status.code() == Code::PermissionDenied => {
                 (parts::summary(Tone::Neutral, &html! {
                     "To see the members, your key needs the role read in temporal-system."
@@ -95,10 +97,17 @@ async fn read_work(
     ))
 }
 
-fn verdict(status: &admin::StatusResponse, health: Option<&admin::HealthResponse>) -> Markup {
+fn verdict(
+    status: &admin::StatusResponse,
+    health: Option<&admin::HealthResponse>,
+    warnings: Vec<Markup>,
+) -> Markup {
     let (mut tone, sentence) = sentence(status);
     let problems = health.iter().flat_map(|health| &health.problems);
-    let problems: Vec<_> = problems.map(|problem| text::whole(problem)).collect();
+    let problems: Vec<_> = problems
+        .map(|problem| text::whole(problem))
+        .chain(warnings)
+        .collect();
     if tone == Tone::Good && !problems.is_empty() {
         tone = Tone::Warning;
     }

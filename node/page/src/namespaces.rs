@@ -26,6 +26,18 @@ pub(crate) struct Work {
 }
 
 impl Work {
+    /// Returns a sentence if tasks wait in a queue that no worker polls.
+    pub(crate) fn warning(&self) -> Option<Markup> {
+        let mut queues = self.queues.as_ref().ok()?.task_queues.iter();
+        let link = Address::new(address::TASK_QUEUES).with("namespace", &self.namespace);
+        queues.any(task_queues::lacks_worker).then(|| {
+            html! {
+                "In the namespace " (text::name(&self.namespace)) ", "
+                a href=(link) { "tasks wait without a worker" } "."
+            }
+        })
+    }
+
     pub(crate) fn is_empty(&self) -> bool {
         self.counts.as_ref().is_ok_and(Vec::is_empty)
     }

@@ -42,9 +42,9 @@ async fn list(visit: &Visit) -> Result<View, Status> {
     listed.task_queues.sort_by_key(|queue| !lacks_worker(queue));
     let headings = [
         "Queue",
-        "Tasks",
         "State",
         "#Backlog",
+        "Tasks",
         "#Oldest task",
         "Pollers",
     ];
@@ -111,9 +111,9 @@ fn row(visit: &Visit, queue: &admin::TaskQueueSummary) -> Markup {
             th scope="row" {
                 a href=(visit.filter_link("TaskQueue", &queue.name)) { (text::name(&queue.name)) }
             }
-            td { (queue.kind) }
             td { (parts::state(tone, state)) }
             td.number { (text::number(queue.backlog)) @if queue.backlog_is_lower_bound { "+" } }
+            td { (queue.kind) }
             td.number {
                 @if queue.backlog > 0 { (time::duration(queue.oldest_task_age_ms)) } @else { "–" }
             }

@@ -19,6 +19,7 @@ use crate::{address, parts, payload, text, time};
 use axum::response::Response;
 use maud::{Markup, html};
 use run::Run;
+use spans::{Kind, Spans};
 use std::collections::BTreeMap;
 use steadfast_proto::temporal::common::v1::{Payload, WorkflowExecution};
 use steadfast_proto::temporal::history::v1::history_event::Attributes;
@@ -70,7 +71,7 @@ fn view(visit: &Visit, run: &Run, page: &Result<events::Page, Status>) -> View {
         @if let Some(first) = reasons.first() {
             (parts::summary(first.tone, &first.sentence, &more))
         }
-        (facts(visit, run))
+        (facts(visit, run, &spans))
         // What explains the sentence comes first.
         @if has_pending { (steps) (data) } @else { (data) (steps) }
         (events::show(visit, run, &spans, page))
@@ -106,7 +107,7 @@ fn actions(visit: &Visit, run: &Run) -> Markup {
     }
 }
 
-fn facts(visit: &Visit, run: &Run) -> Markup {
+fn facts(visit: &Visit, run: &Run, spans: &Spans<'_>) -> Markup {
     let (info, now) = (&run.info, visit.now);
     let end_ms = time::instant(info.close_time).unwrap_or(now.0);
     let length = time::instant(info.start_time).map(|start_ms| time::duration(end_ms - start_ms));
@@ -167,12 +168,12 @@ fn facts(visit: &Visit, run: &Run) -> Markup {
         ("Run ID", text::whole(&run.execution.run_id)),
         ("Parent", parent.unwrap_or_default()),
         ("Schedule", schedule.unwrap_or_default()),
-        ("Related", related(visit, run)),
+        ("Related", related(visit, run, spans)),
     ])
 }
 
 /// Links to the other runs of the chain, and to the children.
-fn related(visit: &Visit, run: &Run) -> Markup {
+fn related(visit: &Visit, run: &Run, spans: &Spans<'_>) -> Markup {
     let WorkflowExecution {
         workflow_id,
         run_id,
@@ -195,7 +196,9 @@ fn related(visit: &Visit, run: &Run) -> Markup {
                 a href=(link.clone().with("run", other)) { (label) } " "
             }
             a href=(visit.filter_link("WorkflowId", workflow_id)) { "All runs" } " "
-            a href=(visit.filter_link("ParentRunId", run_id)) { "Children" }
+            @if !run.has_all_events() || spans.values().any(|span| span.kind == Kind::Child) {
+                a href=(visit.filter_link("ParentRunId", run_id)) { "Children" }
+            }
         }
     }
 }

@@ -2,8 +2,9 @@
 
 use crate::api::{Api, SIDE_LIMIT};
 use crate::frame::View;
+use crate::parts::{self, Tone};
 use crate::visit::Visit;
-use crate::{address, parts, payload, text, time};
+use crate::{address, payload, text, time};
 use axum::response::Response;
 use maud::{Markup, html};
 use steadfast_proto::temporal::enums::v1::{IndexedValueType, WorkflowExecutionStatus};
@@ -186,6 +187,13 @@ fn statuses(visit: &Visit, counts: &Result<Counts, Status>) -> Markup {
     }
 }
 
+/// The server sets this attribute while workflow tasks fail again and again.
+fn has_problem(run: &WorkflowExecutionInfo) -> bool {
+    let mut attributes = run.search_attributes.iter();
+    run.status() == WorkflowExecutionStatus::Running
+        && attributes.any(|it| it.indexed_fields.contains_key("TemporalReportedProblems"))
+}
+
 fn row(visit: &Visit, run: &WorkflowExecutionInfo) -> Markup {
     let execution = run.execution.clone().unwrap_or_default();
     let kind = run.r#type.as_ref().map_or("", |kind| &kind.name);
@@ -197,7 +205,10 @@ fn row(visit: &Visit, run: &WorkflowExecutionInfo) -> Markup {
                     (text::name(&execution.workflow_id))
                 }
             }
-            td { (parts::run_state(run.status())) }
+            td {
+                (parts::run_state(run.status()))
+                @if has_problem(run) { " " (parts::state(Tone::Bad, "Stuck")) }
+            }
             td.name {
                 a.plain href=(visit.filter_link("WorkflowType", kind)) { (text::name(kind)) }
             }

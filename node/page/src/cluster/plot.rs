@@ -47,12 +47,18 @@ pub(super) fn all(overview: &OverviewResponse) -> Markup {
         } @else { "No calls now" }
         " " span.quiet { "· peak " (text::decimal(latency_peak)) " ms" }
     };
+    let waiting = html! { "No sample yet" };
+    let (rate, latency) = if samples.is_empty() {
+        (&waiting, &waiting)
+    } else {
+        (&rate, &latency)
+    };
     html! {
         .plots {
-            (figure("Rate", window, &rate, &html! {
+            (figure("Rate", window, rate, &html! {
                 path d=(draw(rate_peak, |it| Some(it.calls_per_second))) {}
             }))
-            (figure("Latency", window, &latency, &html! {
+            (figure("Latency", window, latency, &html! {
                 path d=(draw(latency_peak, |it| with_calls(it, it.latency_p99_ms))) {}
                 path.second d=(draw(latency_peak, |it| with_calls(it, it.latency_p50_ms))) {}
             }))
@@ -91,7 +97,8 @@ fn line(
 }
 
 fn leaders(overview: &OverviewResponse, window: Window) -> Markup {
-    let changes = overview.leader_changes.iter();
+    // The first leader that a node sees is no change.
+    let changes = overview.leader_changes.iter().skip(1);
     let changes: Vec<_> = changes.filter(|it| it.at_ms >= window.from_ms).collect();
     let caption = html! {
         b { (changes.len()) }

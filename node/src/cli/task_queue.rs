@@ -5,7 +5,9 @@ use crate::cli::{Failure, Output, complain, one_thread_runtime, say};
 use crate::config;
 use serde_json::{Value, json};
 use std::time::Duration;
-use steadfast_proto::internal::admin::v1::{ListTaskQueuesRequest, TaskQueueSummary};
+use steadfast_proto::internal::admin::v1::{
+    ListTaskQueuesRequest, StatusRequest, TaskQueueSummary,
+};
 use tokio::time::timeout;
 use tonic::{Code, Status};
 
@@ -62,12 +64,13 @@ pub(crate) fn run(args: TaskQueueArgs) -> Result<(), Failure> {
         // Asks for no status first, because a reader of one namespace may not see it.
         let mut last = Failure::Usage("--address names no node".into());
         for address in &profile.addresses {
-            match read(Admin::new(&profile.connection, address)?, request.clone()).await {
+            let mut node = Admin::new(&profile.connection, address)?;
+            match read(&mut node, request.clone()).await {
                 Ok(queues) => {
                     show(&queues, &request, args.output);
                     return Ok(());
                 }
-                Err(status) => last = convert_error(address, &status),
+                Err(status) => last = explain(&mut node, address, &status).await,
             }
         }
         Err(last)
@@ -76,7 +79,7 @@ pub(crate) fn run(args: TaskQueueArgs) -> Result<(), Failure> {
 
 /// Reads all pages.
 async fn read(
-    mut node: Admin,
+    node: &mut Admin,
     mut request: ListTaskQueuesRequest,
 ) -> Result<Vec<TaskQueueSummary>, Status> {
     let mut queues = Vec::new();
@@ -97,8 +100,13 @@ async fn read(
     }
 }
 
-fn convert_error(address: &str, status: &Status) -> Failure {
-    if status.code() == Code::Unimplemented && !status.message().is_empty() {
+/// An older node knows the call for its status. Another port or another server does not.
+async fn explain(node: &mut Admin, address: &str, status: &Status) -> Failure {
+    let is_unknown = |status: &Status| status.code() == Code::Unimplemented;
+    if is_unknown(status)
+        && let Ok(answer) = timeout(PAGE_LIMIT, node.status(StatusRequest {})).await
+        && !answer.is_err_and(|status| is_unknown(&status))
+    {
         return Failure::failed(format!("{address}: {TOO_OLD}"));
     }
     remote::failure(address, status)

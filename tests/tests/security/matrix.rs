@@ -6,6 +6,7 @@ use crate::secured::{LIMIT, Secured, denial};
 use bytes::Bytes;
 use prost::Message;
 use prost_reflect::{DescriptorPool, DynamicMessage, MessageDescriptor, Value};
+use steadfast_proto::{ADMIN_DESCRIPTORS, TEMPORAL_DESCRIPTORS};
 use steadfast_sdk::client::Measured;
 use tonic::{Request, Status};
 
@@ -24,10 +25,10 @@ enum Needs {
 fn needs(service: &str, name: &str) -> Needs {
     let begins = |words: &str| words.split(' ').any(|word| name.starts_with(word));
     let is = |words: &str| words.split(' ').any(|word| name == word);
-    if service.ends_with("AdminService") {
+    if service.ends_with("AdminService") && !is("ListTaskQueues") {
         return Needs::System(match name {
             "GetApiKey" => &[],
-            "Status" | "Health" | "Digest" | "GetConfig" => READERS,
+            "Status" | "Health" | "Digest" | "GetConfig" | "Overview" => READERS,
             _ => &["admin"],
         });
     }
@@ -66,36 +67,26 @@ impl Needs {
     }
 }
 
-/// Returns service and name of each RPC, and the type of Temporal's requests.
-fn rpcs() -> Vec<(String, String, Option<MessageDescriptor>)> {
-    let pool = DescriptorPool::decode(steadfast_proto::TEMPORAL_DESCRIPTORS).unwrap();
+/// Returns service and name of each RPC, and the type of its request.
+fn rpcs() -> Vec<(String, String, MessageDescriptor)> {
+    let both = [TEMPORAL_DESCRIPTORS, ADMIN_DESCRIPTORS].concat();
+    let pool = DescriptorPool::decode(&*both).unwrap();
     let mut all = Vec::new();
     for service in pool.services() {
         let row = |it: prost_reflect::MethodDescriptor| {
-            (
-                service.full_name().into(),
-                it.name().into(),
-                Some(it.input()),
-            )
+            (service.full_name().into(), it.name().into(), it.input())
         };
         all.extend(service.methods().map(row));
     }
-    let own = include_str!("../../../proto/internal/admin.proto").lines();
-    let own = own.filter_map(|line| Some(line.strip_prefix("  rpc ")?.split_once('(')?.0));
-    all.extend(own.map(|name| ("steadfast.admin.v1.AdminService".into(), name.into(), None)));
     all
 }
 
 /// Returns a request that names the namespace. Where it is allowed, it does no harm.
-fn request(name: &str, input: Option<&MessageDescriptor>, namespace: &str) -> Bytes {
-    let Some(input) = input else {
+fn request(name: &str, input: &MessageDescriptor, namespace: &str) -> Bytes {
+    if name == "TransferLeader" {
         // Names a node that does not exist.
-        return Bytes::from_static(if name == "TransferLeader" {
-            b"\x08\x63"
-        } else {
-            b""
-        });
-    };
+        return Bytes::from_static(b"\x08\x63");
+    }
     let mut message = DynamicMessage::new(input.clone());
     for field in ["namespace", "namespace_id"] {
         let value = Value::String(namespace.to_owned());
@@ -134,7 +125,7 @@ async fn each_rpc_is_allowed_for_exactly_its_roles() {
         }
     }
     let (rpcs, nodes) = (rpcs(), secured.roles().await);
-    assert!(rpcs.len() >= 155, "{}", rpcs.len());
+    assert!(rpcs.len() >= 157, "{}", rpcs.len());
     for (node, (key, grant)) in nodes
         .iter()
         .flat_map(|node| callers.iter().map(move |it| (node, it)))
@@ -144,8 +135,7 @@ async fn each_rpc_is_allowed_for_exactly_its_roles() {
             let (path, needs) = (format!("/{service}/{name}"), needs(service, name));
             let mut refusals = Vec::new();
             for namespace in ["own", "other", "missing"] {
-                let answer =
-                    call(&connection, &path, request(name, input.as_ref(), namespace)).await;
+                let answer = call(&connection, &path, request(name, input, namespace)).await;
                 let is_allowed = denial(&answer).is_none();
                 let expected = needs.allows(*grant, namespace);
                 assert_eq!(

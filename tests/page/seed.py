@@ -21,7 +21,7 @@ from temporalio.api.batch.v1 import BatchOperationTermination
 from temporalio.api.common.v1 import WorkflowExecution
 from temporalio.api.enums.v1 import EventType, IndexedValueType
 from temporalio.api.operatorservice.v1 import AddSearchAttributesRequest
-from temporalio.api.workflowservice.v1 import RegisterNamespaceRequest, StartBatchOperationRequest
+from temporalio.api.workflowservice.v1 import ListWorkersRequest, RegisterNamespaceRequest, StartBatchOperationRequest
 from temporalio.client import (
     Client,
     Schedule,
@@ -31,6 +31,7 @@ from temporalio.client import (
     WorkflowFailureError,
 )
 from temporalio.common import SearchAttributeKey, SearchAttributePair, TypedSearchAttributes
+from temporalio.runtime import Runtime, TelemetryConfig
 from temporalio.service import RPCError
 from temporalio.worker import UnsandboxedWorkflowRunner, Worker
 
@@ -64,6 +65,14 @@ async def has_attempt(client: Client, workflow_id: str, attempt: int, queue: str
     async def holds() -> bool:
         found = (await client.get_workflow_handle(workflow_id).describe()).raw_description.pending_activities
         return any(one.attempt >= attempt and one.activity_options.task_queue.name == queue for one in found)
+
+    await until(holds)
+
+
+async def has_worker(client: Client) -> None:
+    async def holds() -> bool:
+        listed = await client.workflow_service.list_workers(ListWorkersRequest(namespace=client.namespace))
+        return bool(listed.workers or listed.workers_info)
 
     await until(holds)
 
@@ -144,6 +153,7 @@ async def fill_shop(client: Client) -> None:
     await has_event(client, "invoice-507", EventType.EVENT_TYPE_WORKFLOW_TASK_FAILED)
     await has_event(client, "wholesale-9-rebate", EventType.EVENT_TYPE_WORKFLOW_TASK_COMPLETED)
     await has_event(client, "subscription-grace", EventType.EVENT_TYPE_TIMER_STARTED)
+    await has_worker(client)
 
 
 async def fill_markup(client: Client) -> None:
@@ -175,11 +185,13 @@ async def fill_markup(client: Client) -> None:
     await has_attempt(client, marked("retries"), 2, queue)
     await has_event(client, marked("breaks"), EventType.EVENT_TYPE_WORKFLOW_TASK_FAILED)
     await has_event(client, marked("child"), EventType.EVENT_TYPE_TIMER_STARTED)
+    await has_worker(client)
 
 
 async def main(address: str) -> None:
     # The failures are wanted, and their stack traces would hide real errors.
     logging.getLogger("temporalio").setLevel(logging.ERROR)
+    Runtime.set_default(Runtime(telemetry=TelemetryConfig(), worker_heartbeat_interval=timedelta(seconds=1)))
     shop_client = await Client.connect(address, identity="shop-worker@web-1")
     namespace = RegisterNamespaceRequest(
         namespace="markup",

@@ -1,6 +1,6 @@
 //! The router in front of a stack that records its calls: limits, headers, and random requests.
 
-use crate::{Client, Payloads, Stack, router, to_json};
+use crate::{Client, JsonError, Payloads, Stack, router, to_text};
 use axum::Router;
 use axum::body::Body;
 use bytes::Bytes;
@@ -51,6 +51,10 @@ async fn send(router: &Router, request: Request<Body>) -> (u16, String) {
     let (head, body) = router.clone().oneshot(request).await.unwrap().into_parts();
     let text = body.collect().await.unwrap().to_bytes();
     (head.status.into(), String::from_utf8(text.into()).unwrap())
+}
+
+fn to_json(name: &str, encoded: &[u8], payloads: Payloads) -> Result<serde_json::Value, JsonError> {
+    Ok(serde_json::from_slice(&to_text(name, encoded, payloads)?)?)
 }
 
 fn payload(encoding: &str, data: &str) -> Payload {
@@ -225,7 +229,6 @@ fn a_payload_without_a_faithful_short_form_is_written_long() {
         payload("json/protobuf", "{}"),
         payload("json/plain", ""),
         payload("json/plain", r#"1,"injected":2"#),
-        payload("json/plain", "1e999"),
         payload("json/plain", r#"{"_protoMessageType":"x"}"#),
         payload("json/plain", r#"{"metadata":{"encoding":""},"data":""}"#),
     ] {

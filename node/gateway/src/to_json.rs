@@ -26,21 +26,7 @@ pub enum JsonError {
 /// Returns an encoded message of Temporal's API as the HTTP API shows it. The name is a full one,
 /// such as `temporal.api.history.v1.HistoryEvent`.
 ///
-/// A `Value` sorts keys and rounds numbers beyond 64 bits, also in short payloads.
-pub fn to_json(
-    message_full_name: &str,
-    encoded: &[u8],
-    payloads: Payloads,
-) -> Result<serde_json::Value, JsonError> {
-    let text = to_text(message_full_name, encoded, payloads)?;
-    match (serde_json::from_slice(&text), payloads) {
-        // A payload can hold JSON that a `Value` cannot, such as 1e999.
-        (Err(_), Payloads::Short) => to_json(message_full_name, encoded, Payloads::Long),
-        (value, Payloads::Short | Payloads::Long) => Ok(value?),
-    }
-}
-
-/// Returns compact JSON. Short payloads keep their numbers and the order of their keys.
+/// The JSON is compact. Short payloads keep their numbers and the order of their keys.
 pub fn to_text(name: &str, encoded: &[u8], payloads: Payloads) -> Result<Vec<u8>, JsonError> {
     let mut writer = Writer {
         out: Vec::new(),

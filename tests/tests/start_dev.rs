@@ -3,9 +3,7 @@
 
 use std::path::Path;
 use std::process::Command;
-use std::time::Duration;
-use steadfast_proto::temporal::operatorservice::v1::ListClustersRequest;
-use steadfast_proto::temporal::operatorservice::v1::operator_service_client::OperatorServiceClient;
+use std::time::{Duration, Instant};
 use steadfast_proto::temporal::workflowservice::v1 as wire;
 use steadfast_proto::test_service::GetCurrentTimeRequest;
 use steadfast_proto::test_service::test_service_client::TestServiceClient;
@@ -86,7 +84,8 @@ impl Server {
         let mut program = run(folder, &line)?;
         let address = format!("127.0.0.1:{port}");
         let endpoint = Channel::from_shared(format!("http://{address}")).unwrap();
-        loop {
+        let began = Instant::now();
+        while began.elapsed() < LIMIT {
             if let Ok(channel) = endpoint.connect().await {
                 return Ok(Self {
                     program,
@@ -97,6 +96,7 @@ impl Server {
             assert_eq!(program.ended()?, None, "{:?}", program.lines());
             tokio::task::yield_now().await;
         }
+        Err(program.late("it did not open its port").into())
     }
 
     async fn start_workflow(&self, namespace: &str, id: &str) -> Result<(), Status> {
@@ -155,11 +155,11 @@ async fn kept_data_survives_and_each_start_applies_its_flags() -> Result<(), Err
         server.start_workflow("later", id).await?;
         let again = server.start_workflow("default", "kept").await;
         assert_eq!(again.unwrap_err().code(), Code::AlreadyExists);
-        let mut operator = OperatorServiceClient::new(server.channel.clone());
-        let listed = operator
-            .list_clusters(ListClustersRequest::default())
-            .await?;
-        assert_eq!(listed.get_ref().clusters[0].address, server.address);
+        // The ports differ from those of the last start.
+        let status = ["cluster", "status", "--address", &server.address];
+        let status = Command::new(steadfast()?).args(status).output()?.stdout;
+        let status = String::from_utf8_lossy(&status);
+        assert!(status.contains(" healthy"), "{status}");
         server.end(signal).await?;
     }
     Ok(())

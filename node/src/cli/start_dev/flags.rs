@@ -115,8 +115,13 @@ impl Flags {
                 Some(Self::read(rest.to_vec()))
             }
             [program, port, rest @ ..] if port.to_str().is_some_and(is_number) => {
-                let head = [program.clone(), "--headless".into(), "--port".into()];
-                let flags = Self::read([&head[..], &[port.clone()], rest].concat());
+                let head = [
+                    program.clone(),
+                    "--headless".into(),
+                    "--port".into(),
+                    port.clone(),
+                ];
+                let flags = Self::read([&head[..], rest].concat());
                 Some(flags.map(|flags| Self {
                     skips_time: true,
                     ..flags

@@ -10,7 +10,6 @@ use axum::http::StatusCode;
 use axum::middleware::from_fn_with_state;
 use axum::routing::{any, get};
 use std::sync::Arc;
-use steadfast_engine::Timestamp;
 use steadfast_gateway::Stack;
 use steadfast_page::Options;
 use steadfast_proto::internal::admin::v1::admin_service_server::{
@@ -71,7 +70,7 @@ impl Web {
                 client_address,
                 has_login,
                 has_tls: tls.is_some_and(|tls| tls.files().server.is_some()),
-                now_ms: Arc::new(move || milliseconds(shard.known_time())),
+                now_ms: Arc::new(move || shard.now_ms()),
             },
         }
     }
@@ -83,7 +82,7 @@ impl Web {
             client_address: start.client_address.clone(),
             has_login: false,
             has_tls: false,
-            now_ms: Arc::new(move || milliseconds(clock.wall())),
+            now_ms: Arc::new(move || clock.wall().0 / 1_000_000),
         };
         Self {
             stack: Some(Stack::new(Routes::new(AdminServiceServer::new(start)))),
@@ -104,8 +103,4 @@ impl Web {
             .merge(steadfast_page::router(stack, self.options))
             .layer(from_fn_with_state(Arc::new(self.hosts), refuse_other_sites))
     }
-}
-
-fn milliseconds(time: Timestamp) -> i64 {
-    time.0 / 1_000_000
 }

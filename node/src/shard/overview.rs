@@ -122,6 +122,11 @@ impl Core {
 }
 
 impl Shard {
+    /// Returns the time that the page shows, in milliseconds since 1970.
+    pub(crate) fn now_ms(&self) -> i64 {
+        self.core.now_ms()
+    }
+
     /// Returns what this node knows of the members and of the last hour.
     pub(crate) fn overview(&self) -> OverviewResponse {
         let core = &self.core;

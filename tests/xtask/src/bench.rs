@@ -7,9 +7,11 @@ mod endurance;
 mod failover;
 mod growth;
 mod lists;
+mod page;
 mod sampled;
 mod schedules;
 mod sdk;
+mod start_dev;
 mod strace;
 
 pub(crate) use choice::{BenchArgs, run};

@@ -11,6 +11,7 @@ mod licences;
 mod lockstep;
 mod measured;
 mod outside;
+mod page;
 mod pitfalls;
 mod plant;
 mod program;
@@ -109,6 +110,8 @@ enum Command {
     CheckScripts,
     /// Check the files of `deploy/`, and run nodes as these files describe them
     CheckDeploy(dist::check::CheckArgs),
+    /// Test the web page in headless Chromium, on three nodes
+    CheckPage(page::CheckArgs),
 }
 
 fn main() -> ExitCode {
@@ -144,6 +147,7 @@ fn main() -> ExitCode {
         Command::CheckLicences => licences::check(),
         Command::CheckScripts => scripts::check(),
         Command::CheckDeploy(args) => dist::check::run(&args),
+        Command::CheckPage(args) => page::check(&args),
     };
     match result {
         Ok(()) => ExitCode::SUCCESS,

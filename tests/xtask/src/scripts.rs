@@ -67,13 +67,17 @@ fn is_typed(file: &Path) -> bool {
     file.extension().is_some_and(|ending| ending == "py") && !ONLY_LINTED.iter().any(is_named)
 }
 
-/// Checks the copy of `examples/order_typescript` that stands beside the installed packages.
+/// Checks the copies that stand beside the installed packages: `examples/order_typescript`, the test
+/// of the SDK's environments, and the tests and the script of the web page.
 fn typescript() -> Result<(), String> {
     let folder = target_dir().join("sdk/typescript");
-    for (tool, argument) in [("tsc", "--noEmit"), ("eslint", ".")] {
-        let mut command = Command::new(folder.join("node_modules/.bin").join(tool));
-        command.arg(argument).current_dir(folder.join("order"));
-        run_command(command, &format!("`{tool}` failed"))?;
+    let (order, environments) = (folder.join("order"), folder.join("environments"));
+    for project in [order, environments, sdks::page_tests()?] {
+        for (tool, argument) in [("tsc", "--noEmit"), ("eslint", ".")] {
+            let mut command = Command::new(folder.join("node_modules/.bin").join(tool));
+            command.arg(argument).current_dir(&project);
+            run_command(command, &format!("`{tool}` failed"))?;
+        }
     }
     Ok(())
 }

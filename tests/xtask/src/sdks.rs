@@ -33,15 +33,38 @@ pub(crate) fn install() -> Result<(), String> {
         &root().join("tests/sdk/java"),
         &target_dir().join("sdk/java"),
     )?;
-    // Below this folder, the example finds the installed packages. The lint checks its types.
+    // Below this folder, the programs find the installed packages. The lint checks their types.
     let typescript = target_dir().join("sdk/typescript");
-    let order = typescript.join("order");
+    let (order, environments) = (typescript.join("order"), typescript.join("environments"));
     copy_files(&root().join("examples/order_typescript"), &order)?;
-    run(
-        &order,
-        typescript.join("node_modules/.bin/tsc"),
-        ["--noCheck", "--noResolve"],
-    )
+    copy_files(
+        &root().join("tests/sdk/typescript/environments"),
+        &environments,
+    )?;
+    for settings in ["tsconfig.json", "eslint.config.mjs"] {
+        let from = order.join(settings);
+        fs::copy(&from, environments.join(settings)).map_err(|error| fault(&from, &error))?;
+    }
+    let tsc = typescript.join("node_modules/.bin/tsc");
+    [order, environments]
+        .iter()
+        .try_for_each(|folder| run(folder, &tsc, ["--noCheck", "--noResolve"]))
+}
+
+/// Copies the tests of the web page and the page's script to where they find the installed packages,
+/// and compiles the tests into `out`. Returns the folder.
+pub(crate) fn page_tests() -> Result<PathBuf, String> {
+    let typescript = target_dir().join("sdk/typescript");
+    if !typescript.join("node_modules/playwright-core").exists() {
+        install_sdks()?;
+    }
+    let folder = typescript.join("page");
+    // A test that was deleted must not stay. The folder may be missing.
+    fs::remove_dir_all(&folder).ok();
+    copy_files(&root().join("tests/page"), &folder)?;
+    copy_files(&root().join("node/page/src/assets"), &folder)?;
+    let tsc = typescript.join("node_modules/.bin/tsc");
+    run(&folder, tsc, ["--noCheck", "--noResolve"]).map(|()| folder)
 }
 
 fn install_sdks() -> Result<(), String> {

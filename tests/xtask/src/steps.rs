@@ -57,6 +57,10 @@ fn test_steps(quick: bool, long: bool, seed: u64) -> Result<Vec<Step>, String> {
         "cargo check --quiet --locked -p steadfast-engine",
     ));
     if !quick {
+        steps.push(step(
+            "the server without the command line",
+            "cargo check --quiet --locked -p steadfast --no-default-features",
+        ));
         // Runs this program directly, because cargo would wait for the other cargo.
         let own = std::env::current_exe().map_err(|error| error.to_string())?;
         let sdks = program_step("official SDKs", &own, "sdks");
@@ -84,6 +88,7 @@ fn test_steps(quick: bool, long: bool, seed: u64) -> Result<Vec<Step>, String> {
         steps.push(step("an example", &format!("{example} travel_saga")));
         let deploy = "cargo xtask check-deploy --no-build";
         steps.push(step("deployment files, dashboard and alerts", deploy));
+        steps.push(step("web page", "cargo xtask check-page --no-build"));
         steps.extend(seeded_steps(long, seed));
         steps.extend(jepsen_steps());
         steps.push(lost_majority_step());

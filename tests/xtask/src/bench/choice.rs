@@ -1,6 +1,6 @@
 //! The options of `cargo xtask bench`, which choose one measurement.
 
-use super::{against, endurance, failover, growth, lists, schedules, sdk, strace};
+use super::{against, endurance, failover, growth, lists, page, schedules, sdk, start_dev, strace};
 use std::path::PathBuf;
 
 #[derive(Debug, clap::Args)]
@@ -22,8 +22,11 @@ pub(crate) struct BenchArgs {
     #[arg(long, conflicts_with_all = ["quick", "strace", "endurance", "failover"])]
     schedules: bool,
     /// Only run three million workflows, and measure lists and CPU beside them
-    #[arg(long, conflicts_with_all = ["quick", "strace", "endurance", "failover", "schedules"])]
+    #[arg(long, group = "filled", conflicts_with_all = ["quick", "strace", "endurance", "failover", "schedules"])]
     lists: bool,
+    /// Only run a million workflows and a very long one, and measure the views of the web page
+    #[arg(long, group = "filled", conflicts_with_all = ["quick", "strace", "endurance", "failover", "schedules"])]
+    page: bool,
     /// Only compare the Rust SDK's worker with the official Python SDK's
     #[arg(long, conflicts_with_all = ["quick", "strace", "endurance", "failover"])]
     sdk: bool,
@@ -33,19 +36,22 @@ pub(crate) struct BenchArgs {
     /// Only compare a cluster with TLS and API keys with one without
     #[arg(long, conflicts_with_all = ["quick", "strace", "endurance", "failover", "sdk", "against"])]
     security: bool,
+    /// Only measure the time to the first workflow of `server start-dev`, beside Temporal's
+    #[arg(long, exclusive = true)]
+    start_dev: bool,
     #[command(flatten)]
     growth: growth::GrowthArgs,
-    /// Number of nodes for --growth (3) or --lists (1)
+    /// Number of nodes for --growth (3), --lists (1) or --page (1)
     #[arg(long, value_parser = clap::value_parser!(u32).range(1..))]
     nodes: Option<u32>,
-    /// Keep the filled cluster of --lists in this folder, and use it again if it is there
-    #[arg(long, value_name = "DIR", requires = "lists")]
+    /// Keep the filled cluster of --lists or --page in this folder, and use it again if it is there
+    #[arg(long, value_name = "DIR", requires = "filled")]
     keep: Option<PathBuf>,
     /// Number of kills for --failover
     #[arg(long, default_value_t = 100, requires = "failover")]
     kills: u32,
-    /// Number of workflows for --strace (2,000), --endurance (500,000), --growth (20,000) or
-    /// --lists (3,000,000)
+    /// Number of workflows for --strace (2,000), --endurance (500,000), --growth (20,000),
+    /// --lists (3,000,000) or --page (1,000,000)
     #[arg(long)]
     workflows: Option<u64>,
 }
@@ -59,7 +65,9 @@ pub(crate) fn run(args: &BenchArgs) -> Result<(), String> {
         _ if args.failover => failover::run(args.kills),
         _ if args.growth.is_chosen => growth::run(&args.growth, nodes(3), workflows(20_000)),
         _ if args.lists => lists::run(nodes(1), args.workflows, args.keep.as_deref()),
+        _ if args.page => page::run(nodes(1), args.workflows, args.keep.as_deref()),
         _ if args.schedules => schedules::run(),
+        _ if args.start_dev => start_dev::run(),
         _ if args.sdk => sdk::run(),
         _ if args.security => against::security(),
         Some(other) => against::run(other),

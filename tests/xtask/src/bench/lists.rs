@@ -20,15 +20,20 @@ const TURN_WORKFLOWS: u32 = 20_000;
 /// After the last turn, the nodes get this time to write their files.
 const SETTLE: Duration = Duration::from_secs(35);
 
-pub(crate) fn run(nodes: u32, executions: Option<u64>, keep: Option<&Path>) -> Result<(), String> {
-    cluster::build()?;
-    let (count, nodes) = (executions.unwrap_or(EXECUTIONS), nodes.to_string());
-    let options = [
-        "--nodes",
-        &nodes,
-        "--search-attribute",
-        "BenchCustomer=Keyword",
-    ];
+fn options(nodes: u32) -> [String; 2] {
+    let attribute = "--search-attribute=BenchCustomer=Keyword";
+    [format!("--nodes={nodes}"), attribute.to_owned()]
+}
+
+/// Returns a cluster with this many executions, and the measurements of its lists. The executions
+/// that the folder `keep` has are used again.
+pub(super) fn filled(
+    nodes: u32,
+    count: u64,
+    keep: Option<&Path>,
+) -> Result<(Cluster, Value), String> {
+    let options = options(nodes);
+    let options = options.each_ref().map(String::as_str);
     let full = match keep {
         Some(dir) => Cluster::on_data(cluster::program(), dir.to_owned(), &options, true)?,
         None => Cluster::start_with(&options)?,
@@ -38,6 +43,14 @@ pub(crate) fn run(nodes: u32, executions: Option<u64>, keep: Option<&Path>) -> R
         To::Leader,
         &["--executions", &all, "--open", &open, "--reuse"],
     )?;
+    Ok((full, report))
+}
+
+pub(crate) fn run(nodes: u32, executions: Option<u64>, keep: Option<&Path>) -> Result<(), String> {
+    cluster::build()?;
+    let all = executions.unwrap_or(EXECUTIONS);
+    let (full, report) = filled(nodes, all, keep)?;
+    let open = all.div_ceil(3);
     let memory = report["rss_mib"].as_array().into_iter().flatten();
     let memory: Vec<String> = memory.map(ToString::to_string).collect();
     let mut text = format!(
@@ -54,6 +67,8 @@ pub(crate) fn run(nodes: u32, executions: Option<u64>, keep: Option<&Path>) -> R
     }
     say(&text);
     let empty = target_dir().join("bench-other");
+    let options = options(nodes);
+    let options = options.each_ref().map(String::as_str);
     let empty = Cluster::with_options(cluster::program(), empty, &options)?;
     let [empty_ms, full_ms] = cpu_of_a_workflow([&empty, &full])?;
     let factor = full_ms / empty_ms;

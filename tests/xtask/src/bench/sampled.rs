@@ -52,7 +52,7 @@ impl Sample {
 }
 
 /// Sends a GET request over a new connection, and returns the body.
-fn get(address: &str, path: &str) -> std::io::Result<String> {
+pub(super) fn get(address: &str, path: &str) -> std::io::Result<String> {
     let mut stream = TcpStream::connect(address)?;
     stream.set_read_timeout(Some(TIMEOUT))?;
     stream.set_write_timeout(Some(TIMEOUT))?;
@@ -62,6 +62,8 @@ fn get(address: &str, path: &str) -> std::io::Result<String> {
     stream.read_to_string(&mut answer)?;
     match answer.split_once("\r\n\r\n") {
         Some((head, body)) if head.starts_with("HTTP/1.1 200") => Ok(body.to_string()),
-        _ => Err(std::io::Error::other("no 200")),
+        _ => Err(std::io::Error::other(
+            answer.lines().next().unwrap_or("no answer"),
+        )),
     }
 }

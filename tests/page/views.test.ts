@@ -231,5 +231,5 @@ test('the screenshot shows why an order waits, and is small', () =>
       await page.screenshot({ path });
       assert.ok(statSync(path).size < SCREENSHOT_BYTES_MAX);
     },
-    { viewport: { width: 1200, height: 760 } },
+    { viewport: { width: 1200, height: 560 } },
   ));

@@ -25,7 +25,10 @@ pub mod restore;
 pub mod shard;
 pub mod sizes;
 pub mod telemetry;
-#[cfg_attr(not(feature = "cli"), expect(dead_code, reason = "a command starts it"))]
+#[cfg_attr(
+    not(feature = "cli"),
+    expect(dead_code, reason = "a command starts it")
+)]
 mod time_skipping;
 mod timers;
 pub mod updates;

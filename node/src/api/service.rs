@@ -10,8 +10,8 @@ use super::unimplemented::{
 use super::{
     Api, activity_execution, activity_operations, activity_task, admin, api_key, batch, count,
     execution, history, message, namespace, operator_service, quarantine, schedule, system,
-    task_queue, task_queue_list, test_service, update, update_with_start, visibility, worker, worker_list, workflow_options,
-    workflow_task,
+    task_queue, task_queue_list, test_service, update, update_with_start, visibility, worker,
+    worker_list, workflow_options, workflow_task,
 };
 use crate::access::Right;
 use std::sync::Arc;

@@ -163,7 +163,8 @@ async fn catch_panic(State(watchdog): State<Watchdog>, request: Request, page: N
 fn not_found(headers: &HeaderMap, grpc_address: &str) -> Response {
     let kind = headers.get(header::CONTENT_TYPE);
     if !kind.is_some_and(|kind| kind.as_bytes().starts_with(b"application/grpc")) {
-        return StatusCode::NOT_FOUND.into_response();
+        let text = "No such page. The web page is at /, and the HTTP API below /api/v1.\n";
+        return (StatusCode::NOT_FOUND, text).into_response();
     }
     let message = format!("this is the HTTP port; the gRPC address is {grpc_address}");
     tonic::Status::unimplemented(message).into_http()

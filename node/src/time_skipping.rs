@@ -29,6 +29,8 @@ const LINGER_LIMIT: Duration = Duration::from_secs(3);
 /// An SDK locks again after it has got its result. If no call waits, the clock gives it this long,
 /// so that the timers of other workflows do not run away meanwhile.
 const BETWEEN_CALLS: Duration = Duration::from_secs(1);
+/// After this time, the log says that activities hold the clock.
+const HELD_WARNING: Duration = Duration::from_secs(5);
 /// The pause between two looks grows from the first to the second while nothing happens.
 const PAUSES: (Duration, Duration) = (Duration::from_millis(1), Duration::from_millis(50));
 
@@ -58,6 +60,8 @@ struct State {
     sleeps: Vec<Sleep>,
     /// When a test last unlocked, or was seen waiting.
     awaited_at: Instant,
+    /// The start of the last activity of which the log has warned.
+    warned_of: Timestamp,
 }
 
 #[derive(Debug)]
@@ -74,6 +78,7 @@ impl TimeSkipping {
             locks: 1,
             sleeps: Vec::new(),
             awaited_at: Instant::now(),
+            warned_of: Timestamp::default(),
         };
         Self {
             clock,
@@ -165,6 +170,12 @@ impl TimeSkipping {
             state.awaited_at = Instant::now();
         }
         if state.is_held(&work.activities) {
+            if let Some(&began) = work.activities.first()
+                && self.now().since(began).0 > nanos(HELD_WARNING)
+                && std::mem::replace(&mut state.warned_of, began) != began
+            {
+                tracing::warn!("time cannot skip while an activity runs; the web page shows it");
+            }
             return false;
         }
         if state.end_sleeps(self.now()) {

@@ -4,6 +4,7 @@
 //! Run it with `cargo build --manifest-path proto/update/Cargo.toml` after a change of the version
 //! in `Cargo.toml`, and give the new fields an engine version (docs/compatibility.md).
 
+#[path = "routes.rs"]
 mod routes;
 
 use prost::Message;

@@ -40,6 +40,11 @@ pub(crate) fn invalid(name: &str, why: impl ToString) -> ReadError {
     }
 }
 
+fn is_long_list(json: Json<'_>) -> bool {
+    let is_known = |(key, _): (Json<'_>, _)| key.string().is_some_and(|name| name == "payloads");
+    json.members().is_some_and(|mut all| all.all(is_known))
+}
+
 type Encoded = Result<Vec<u8>, ReadError>;
 
 /// Encodes the parts of one request.
@@ -65,6 +70,9 @@ impl Encoder {
             (PAYLOADS, Payloads::Short) if json.elements().is_some() => {
                 let list = message.get_field(1).expect("Payloads has this field");
                 self.field(&list, json)
+            }
+            (PAYLOADS, Payloads::Short) if !is_long_list(json) => {
+                Err(invalid("payloads", r#"expected a list, such as ["a", 1]"#))
             }
             _ if self.depth == DEPTH_MAX => Err(ReadError::TooDeep),
             _ => {

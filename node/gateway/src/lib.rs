@@ -19,6 +19,7 @@ mod to_json;
 pub use client::{Client, Stack};
 pub use payload::Payloads;
 pub use room::{Room, discard};
+pub use status::http_code;
 pub use to_json::{JsonError, to_text};
 
 use axum::routing::any;

@@ -39,6 +39,13 @@ pub(crate) fn query(request: &MessageDescriptor, query: &str) -> Result<Vec<u8>,
         if !seen.insert(numbers) && !field.is_list() {
             return Err(ReadError::Twice(name));
         }
+        // Base64 has no spaces, so each one was a `+` of a page token that a script pasted.
+        let is_base64 = field.kind() == Kind::Bytes;
+        let text = if is_base64 {
+            text.replace(' ', "+")
+        } else {
+            text
+        };
         let value = json_of(field, text)?.to_string();
         let encoded = encoder.single(field, Json::parse(value.as_bytes())?)?;
         out.extend(wrap(outer, encoded));

@@ -16,7 +16,9 @@ pub(crate) fn to_json(status: &Status, payloads: Payloads) -> Vec<u8> {
     })
 }
 
-pub(crate) fn http_code(code: Code) -> StatusCode {
+/// Returns the HTTP code that stands for a gRPC code.
+#[must_use]
+pub fn http_code(code: Code) -> StatusCode {
     match code {
         Code::Ok => StatusCode::OK,
         Code::InvalidArgument | Code::FailedPrecondition | Code::OutOfRange => {

@@ -185,6 +185,26 @@ async fn the_large_body_of_a_stranger_is_not_parsed() {
 }
 
 #[tokio::test]
+async fn an_input_that_is_no_list_gets_an_example() {
+    for body in [r#"{"input":"a"}"#, r#"{"input":{"a":1}}"#] {
+        let (code, text) = send(&router(stack(()).0), request("POST", SIGNAL, body)).await;
+        assert!(code == 400 && text.contains("expected a list"), "{text}");
+    }
+}
+
+#[tokio::test]
+async fn a_page_token_with_a_plus_needs_no_escape() {
+    let (stack, mut calls) = stack(());
+    send(
+        &router(stack),
+        request("GET", "/workflows?nextPageToken=++8=", ""),
+    )
+    .await;
+    let sent = wire::ListWorkflowExecutionsRequest::decode(calls.recv().await.unwrap().1);
+    assert_eq!(sent.unwrap().next_page_token[..], [0xfb, 0xef]);
+}
+
+#[tokio::test]
 async fn a_body_without_an_end_is_refused() {
     let chunks = stream::repeat(Ok::<_, Infallible>(Bytes::from(vec![b' '; 1 << 20])));
     let sent = request("POST", SIGNAL, Body::from_stream(chunks));

@@ -37,7 +37,8 @@ impl Refusal {
 }
 
 pub(crate) fn required(visit: &Visit, field: &'static str) -> Result<String, Refusal> {
-    match visit.field(field) {
+    // A pasted name often brings a space along, which nobody would see.
+    match visit.field(field).trim() {
         "" => Err(Refusal::of(field, "Fill in this field.")),
         value => Ok(value.to_owned()),
     }

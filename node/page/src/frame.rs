@@ -6,7 +6,7 @@ use crate::{parts, text};
 use axum::response::{Html, IntoResponse, Response};
 use http::StatusCode;
 use maud::{DOCTYPE, Markup, html};
-use tonic::{Code, Status};
+use tonic::Status;
 
 /// The name of each tab, and the beginnings of the paths that belong to it. It opens the first.
 const TABS: [(&str, &[&str]); 8] = [
@@ -64,19 +64,7 @@ impl View {
 }
 
 pub(crate) fn http_code(status: &Status) -> StatusCode {
-    match status.code() {
-        Code::InvalidArgument | Code::FailedPrecondition | Code::OutOfRange => {
-            StatusCode::BAD_REQUEST
-        }
-        Code::Unauthenticated => StatusCode::UNAUTHORIZED,
-        Code::PermissionDenied => StatusCode::FORBIDDEN,
-        Code::NotFound => StatusCode::NOT_FOUND,
-        Code::AlreadyExists | Code::Aborted => StatusCode::CONFLICT,
-        Code::ResourceExhausted => StatusCode::TOO_MANY_REQUESTS,
-        Code::Unimplemented => StatusCode::NOT_IMPLEMENTED,
-        Code::Unavailable | Code::DeadlineExceeded => StatusCode::SERVICE_UNAVAILABLE,
-        _ => StatusCode::INTERNAL_SERVER_ERROR,
-    }
+    steadfast_gateway::http_code(status.code())
 }
 
 pub(crate) fn page(visit: &Visit, mut view: View) -> Response {

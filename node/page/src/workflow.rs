@@ -43,6 +43,7 @@ pub(crate) async fn show(visit: Visit) -> Response {
     };
     let source = history::Source::of(&visit, &run);
     let ((), page) = tokio::join!(run.read_details(&visit), events::read(&visit, &source));
+    run.read_children(&visit).await;
     let pending_bytes: usize = run.activities.iter().map(prost::Message::encoded_len).sum();
     let bytes = run.info.history_size_bytes.unsigned_abs() as usize + pending_bytes;
     let site = visit.site.clone();

@@ -58,7 +58,7 @@ fn an_operator_founds_a_secure_cluster_and_manages_its_keys() {
     let settings = "STEADFAST_ADDRESS=a:7233 TEMPORAL_TLS_SERVER_CA_CERT_PATH=certs/ca.pem";
     let admin = format!("{settings} TEMPORAL_API_KEY=$(cat certs/admin-key) steadfast");
     terminal.run_until_done(&format!("{admin} cluster health --strict"));
-    let create = format!("{admin} key create --owner me --role shop:read --output json");
+    let create = format!("{admin} key create --owner me --role default:read --output json");
     let key: serde_json::Value = serde_json::from_str(&terminal.run_until_done(&create)).unwrap();
     for command in commands(Scene::Keys) {
         let command = command.replace(" ID", &format!(" {}", key["id"]));

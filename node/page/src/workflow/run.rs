@@ -27,6 +27,8 @@ const RECENT_EVENTS_MAX: usize = 1500;
 const RECENT_BYTES_MAX: usize = 2 * 1024 * 1024;
 /// Limits the queues of activities whose pollers are read.
 const ACTIVITY_QUEUES_MAX: usize = 8;
+/// Limits the pending children that are read. The oldest are most likely to be stuck.
+const CHILDREN_MAX: usize = 4;
 
 #[derive(Debug, Default)]
 pub(super) struct Run {
@@ -37,6 +39,8 @@ pub(super) struct Run {
     pub(super) task: Option<workflow::PendingWorkflowTaskInfo>,
     pub(super) activities: Vec<workflow::PendingActivityInfo>,
     pub(super) children: Vec<workflow::PendingChildExecutionInfo>,
+    /// The oldest of `children`, without their own children's details.
+    pub(super) child_runs: Vec<Run>,
     pub(super) started: Option<WorkflowExecutionStartedEventAttributes>,
     /// The newest events, the oldest of them first.
     pub(super) recent: Vec<HistoryEvent>,
@@ -55,9 +59,13 @@ pub(super) struct FailedTask<'a> {
 
 impl Run {
     pub(super) async fn describe(visit: &Visit) -> Result<Self, Status> {
+        Self::describe_other(visit, visit.execution()).await
+    }
+
+    async fn describe_other(visit: &Visit, execution: WorkflowExecution) -> Result<Self, Status> {
         let request = wire::DescribeWorkflowExecutionRequest {
             namespace: visit.namespace.clone(),
-            execution: Some(visit.execution()),
+            execution: Some(execution),
         };
         let found = visit.api.describe_workflow_execution(request).await?;
         let info = found.workflow_execution_info.unwrap_or_default();
@@ -74,6 +82,34 @@ impl Run {
             children: found.pending_children,
             ..Self::default()
         })
+    }
+
+    /// Reads the oldest pending children. Leaves out those that the caller cannot see here.
+    pub(super) async fn read_children(&mut self, visit: &Visit) {
+        let started = self.children.iter().filter(|it| !it.run_id.is_empty());
+        let mut children: Vec<_> = started.collect();
+        children.sort_by_key(|child| child.initiated_id);
+        let mut reads = Vec::new();
+        for child in children.into_iter().take(CHILDREN_MAX) {
+            let execution = WorkflowExecution {
+                workflow_id: child.workflow_id.clone(),
+                run_id: String::new(),
+            };
+            reads.push(tokio::time::timeout(SIDE_LIMIT, async {
+                let mut child = Self::describe_other(visit, execution).await.ok()?;
+                child.read_details(visit).await;
+                Some(child)
+            }));
+        }
+        let read = futures::future::join_all(reads).await;
+        // A child in another namespace can have a namesake in this one.
+        let is_own = |child: &Self| child.info.parent_execution.as_ref() == Some(&self.execution);
+        self.child_runs = read
+            .into_iter()
+            .flatten()
+            .flatten()
+            .filter(is_own)
+            .collect();
     }
 
     /// Reads the first event, the newest events, and the pollers.

@@ -5,7 +5,7 @@ mod activity;
 mod tests;
 
 use super::run::Run;
-use super::spans::{Kind, Spans};
+use super::spans::{self, Kind, Spans};
 use crate::parts::{self, Tone};
 use crate::task_queues::POLL_INTERVAL_MAX_MS;
 use crate::time::{self, Now};
@@ -70,7 +70,8 @@ pub(super) fn reasons(run: &Run, spans: &Spans<'_>, now: Now) -> Vec<Reason> {
     reasons.extend(workflow_task(run, now));
     reasons.extend(delayed_start(run, now));
     reasons.extend(activity::reasons(run, now));
-    reasons.extend(children(run));
+    let stuck = run.child_runs.iter().find_map(|it| stuck_child(it, now));
+    reasons.extend(stuck.or_else(|| children(run)));
     reasons.extend(timers(spans, now));
     let mut updates = spans
         .values()
@@ -186,7 +187,7 @@ fn workflow_task(run: &Run, now: Now) -> Vec<Reason> {
                     "fails, because the code does not match the history (nondeterminism)"
                 },
                 Some(WorkflowTaskFailedCause::WorkflowWorkerUnhandledFailure) => {
-                    "fails in the workflow's code"
+                    "fails on its worker"
                 },
                 Some(cause) => { "fails (" (text::words(cause).to_lowercase()) ")" },
             }
@@ -248,6 +249,15 @@ fn delayed_start(run: &Run, now: Now) -> Option<Reason> {
             html! { "The cron schedule " (cron) " starts this run at " (at) "." },
         )
     })
+}
+
+/// Repeats the reason of a child that needs a person.
+fn stuck_child(child: &Run, now: Now) -> Option<Reason> {
+    let own = reasons(child, &spans::of(&child.recent), now);
+    let own = own.into_iter().next().filter(|it| it.rank <= Rank::Held)?;
+    let id = bold(&child.execution.workflow_id);
+    let sentence = html! { "The workflow waits for its child " (id) ". There: " (own.sentence) };
+    Some(Reason { sentence, ..own })
 }
 
 fn children(run: &Run) -> Option<Reason> {

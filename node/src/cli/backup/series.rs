@@ -20,6 +20,7 @@ const DAY_SECONDS: i64 = 24 * 3_600;
 
 /// Which backups of a series stay.
 #[derive(Debug, Clone, Copy, clap::Args)]
+#[group(conflicts_with = "out")]
 pub(super) struct Keep {
     /// With --into: keep this many of the newest backups
     #[arg(long, env = "STEADFAST_KEEP_LAST", default_value_t = 7, value_name = "N",

@@ -28,6 +28,12 @@ pub(super) fn reasons(run: &Run, now: Now) -> Vec<Reason> {
             (sentence(run, activity, now))
             @if count > 1 { " (one of " (text::number(count)) " such activities)" }
             "."
+            @if let Some(silent) = silence(run, activity, now) {
+                " " (silent) ", so that worker is fully busy or dead."
+            }
+            @if let Some(at_ms) = time_out_ms(activity) {
+                " The attempt times out by " (now.at(at_ms)) "."
+            }
         };
         reason(rank, sentence)
     };
@@ -41,11 +47,26 @@ fn stranded(run: &Run, activity: &PendingActivityInfo, now: Now) -> Option<Marku
     no_worker(run, TaskQueueType::Activity, queue_of(activity), now).filter(|_| is_queued)
 }
 
+/// Returns the beginning of a sentence, if the activity runs although no worker polls its queue.
+fn silence(run: &Run, activity: &PendingActivityInfo, now: Now) -> Option<Markup> {
+    let is_started = activity.state() == PendingActivityState::Started;
+    no_worker(run, TaskQueueType::Activity, queue_of(activity), now).filter(|_| is_started)
+}
+
+/// Returns when a running attempt times out at the latest.
+fn time_out_ms(activity: &PendingActivityInfo) -> Option<i64> {
+    let limit_ms = time::length(activity.activity_options.as_ref()?.start_to_close_timeout);
+    let is_limited = activity.state() == PendingActivityState::Started && limit_ms > 0;
+    let started_ms = time::instant(activity.last_started_time).filter(|_| is_limited)?;
+    Some(started_ms.saturating_add(limit_ms))
+}
+
 fn rank(run: &Run, activity: &PendingActivityInfo, now: Now) -> Rank {
     match activity.state() {
         _ if stranded(run, activity, now).is_some() => Rank::NoWorker,
         PendingActivityState::Paused | PendingActivityState::CancelRequested => Rank::Held,
         _ if activity.attempt > 1 => Rank::Failing,
+        _ if silence(run, activity, now).is_some() => Rank::Held,
         _ => Rank::Working,
     }
 }

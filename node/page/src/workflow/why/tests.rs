@@ -2,7 +2,6 @@
 
 use super::*;
 use crate::text::tests::without_tags;
-use crate::workflow::spans;
 use prost_types::{Duration, Timestamp};
 use steadfast_proto::temporal::activity::v1::ActivityOptions;
 use steadfast_proto::temporal::common::v1::{ActivityType, SearchAttributes};
@@ -201,7 +200,7 @@ fn a_failing_workflow_task_shows_its_failure() {
         ),
         (
             |run| fail_task(run, Cause::WorkflowWorkerUnhandledFailure, 1),
-            "The workflow task fails in the workflow's code: “boom”.",
+            "The workflow task fails on its worker: “boom”.",
         ),
         (
             |run| fail_task(run, Cause::BadSearchAttributes, 2),
@@ -255,6 +254,15 @@ fn an_activity_says_what_it_does() {
         (
             |run| activity(run, Started).last_worker_identity = "7@a".to_owned(),
             "The activity charge has been running since 11:59:55 (5 s ago) on 7@a.",
+        ),
+        (
+            |run| {
+                let options = activity(run, Started).activity_options.as_mut().unwrap();
+                options.start_to_close_timeout = "65s".parse().ok();
+                last_poll(run, TaskQueueType::Activity, None);
+            },
+            "The activity charge has been running since 11:59:55 (5 s ago). No worker polls the \
+             queue orders, so that worker is fully busy or dead. The attempt times out by 12:01:00",
         ),
         (
             |run| _ = activity(run, Scheduled),
@@ -314,6 +322,16 @@ fn timers_children_and_updates_are_named() {
                 ];
             },
             "The workflow waits for its child part and 2 others.",
+        ),
+        (
+            |run| {
+                let mut child = Run::default();
+                child.info.set_status(WorkflowExecutionStatus::Running);
+                child.execution.workflow_id = "part".to_owned();
+                fail_task(&mut child, WorkflowTaskFailedCause::BadBinary, 2);
+                run.child_runs.push(child);
+            },
+            "The workflow waits for its child part. There: The workflow task fails",
         ),
         (
             |run| {

@@ -9,6 +9,9 @@ use std::time::Duration;
 /// Workflows in flight, and number of workflows in one turn.
 const LOADS: [(u32, u32); 5] = [(1, 500), (2, 600), (4, 800), (16, 2_000), (64, 3_000)];
 const TURNS: usize = 5;
+/// TLS costs about as much as two turns differ, so its measurement takes many short turns.
+const SECURITY_LOADS: [(u32, u32); 3] = [(1, 200), (16, 800), (64, 1_000)];
+const SECURITY_TURNS: usize = 21;
 /// After this time a new node has written its first mark, which changes how it reads.
 const SETTLED_AFTER: Duration = Duration::from_secs(40);
 
@@ -29,6 +32,7 @@ pub(crate) fn run(other: &Path) -> Result<(), String> {
         [&old, &Cluster::start()?],
         ["other", "this one"],
         &LOADS,
+        TURNS,
     )?);
     Ok(())
 }
@@ -37,8 +41,8 @@ pub(crate) fn run(other: &Path) -> Result<(), String> {
 pub(crate) fn security() -> Result<(), String> {
     cluster::build()?;
     let (plain, secured) = (Cluster::start()?, Cluster::secured()?);
-    let loads = [LOADS[0], LOADS[3], LOADS[4]];
-    let table = compare([&plain, &secured], ["plaintext", "TLS and a key"], &loads)?;
+    let (clusters, names) = ([&plain, &secured], ["plaintext", "TLS and a key"]);
+    let table = compare(clusters, names, &SECURITY_LOADS, SECURITY_TURNS)?;
     let text = format!("{}\n\n{table}", document::setting(&cluster::program()));
     say(&text);
     document::replace(super::DOCUMENT, "bench --security", &text)
@@ -49,6 +53,7 @@ fn compare(
     clusters: [&Cluster; 2],
     names: [&str; 2],
     loads: &[(u32, u32)],
+    turn_count: usize,
 ) -> Result<String, String> {
     for cluster in clusters {
         turn(cluster, (16, 2_000))?;
@@ -61,7 +66,7 @@ fn compare(
     );
     for &load in loads {
         let mut turns = [Vec::new(), Vec::new()];
-        for number in 0..TURNS {
+        for number in 0..turn_count {
             // The first program of a pair has the quieter machine, so the order alternates.
             for index in [number % 2, (number + 1) % 2] {
                 turns[index].push(turn(clusters[index], load)?);

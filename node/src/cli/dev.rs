@@ -450,7 +450,7 @@ impl Cluster {
         let has_tls = self.secured.client.tls.is_some();
         let scheme = if has_tls { "https" } else { "http" };
         self.say(&format!(
-            "  start page, health and metrics  {scheme}://{}",
+            "  web page, HTTP API and metrics  {scheme}://{}",
             file.http
         ));
         for node in &file.nodes {

@@ -3,6 +3,7 @@
 
 use crate::id::{QueueKey, Reservation, RunRef};
 use crate::mutation::TaskToken;
+use crate::outgoing::Destination;
 use crate::tables::MessageRef;
 use crate::time::{Span, Timestamp};
 use bytes::Bytes;
@@ -43,6 +44,8 @@ pub enum Effect {
     DueAt(Timestamp),
     /// A message was put into the outbox: propose its delivery.
     OutboxReady(MessageRef),
+    /// An outgoing call to this destination is ready.
+    CallReady(Destination),
     /// A run is to be deleted in slices: propose `DeleteSlice`.
     DeleteRun(RunRef),
     /// The configuration of a queue has changed, and with it perhaps its rate limit.

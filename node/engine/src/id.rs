@@ -229,12 +229,31 @@ pub fn uuid_bytes(text: &str) -> Option<[u8; 16]> {
     Some(bytes)
 }
 
-/// The two kinds of task that workers poll for.
+/// The kinds of task that workers poll for.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub enum TaskKind {
     /// Workflow tasks, on normal and sticky queues.
     Workflow,
     Activity,
+    /// Nexus tasks go from the leader to a waiting poll. They are never stored.
+    Nexus,
+}
+
+impl TaskKind {
+    /// Returns the byte that stands for the kind in keys.
+    pub(crate) fn byte(self) -> u8 {
+        match self {
+            Self::Workflow => 0,
+            Self::Activity => 1,
+            Self::Nexus => 2,
+        }
+    }
+
+    /// Returns `None` for a kind that this program does not know.
+    pub(crate) fn of_byte(byte: u8) -> Option<Self> {
+        let all = [Self::Workflow, Self::Activity, Self::Nexus];
+        all.into_iter().find(|kind| kind.byte() == byte)
+    }
 }
 
 /// A task queue of one kind. A sticky queue is a queue of workflow tasks with a worker's own name.

@@ -41,6 +41,11 @@ pub fn is_used(key: &str) -> bool {
     UsedKey::find(key).is_some()
 }
 
+/// Reads the value of a key that holds a duration.
+pub(crate) fn span_of(value: &Value) -> Option<crate::time::Span> {
+    value::span(value).ok()
+}
+
 /// Returns whether the value 0 of a key would refuse or terminate every workflow.
 pub(crate) fn is_never_zero(key: &str) -> bool {
     UsedKey::find(key).is_some_and(|key| key.kind == Kind::NeverZero)

@@ -9,6 +9,7 @@ pub(crate) mod advance_batch_operation;
 pub(crate) mod bootstrap;
 pub(crate) mod claim_queued_task;
 pub(crate) mod claim_task;
+mod complete_nexus_operation;
 mod create_api_key;
 pub(crate) mod create_schedule;
 pub(crate) mod delete_activity_execution;
@@ -17,6 +18,7 @@ pub(crate) mod delete_schedule;
 pub(crate) mod delete_slice;
 pub(crate) mod delete_workflow_execution;
 pub(crate) mod deliver_message;
+mod drop_call;
 pub(crate) mod execute_multi_operation;
 pub(crate) mod fail_lost_workflow_task;
 pub(crate) mod fire_due;
@@ -32,6 +34,7 @@ pub(crate) mod purge_namespace;
 pub(crate) mod quarantine_run;
 pub(crate) mod raise_engine_version;
 pub(crate) mod record_activity_task_heartbeat;
+mod record_call_outcome;
 pub(crate) mod register_namespace;
 pub(crate) mod release_run;
 pub(crate) mod remove_search_attributes;
@@ -68,6 +71,7 @@ pub(crate) mod update_workflow_execution_options;
 mod workflow_task_of;
 
 use crate::id::{NamespaceNumber, PollId, QueueKey, Reservation, RunRef, TaskKind};
+use crate::outgoing::{CallOutcome, CallbackToken, Completion, ReadyCall};
 use crate::proto::Proto;
 use crate::tables::{Key, MessageRef};
 use crate::time::{Span, Timestamp};
@@ -343,6 +347,20 @@ pub enum Mutation {
     LoadConfigFile {
         /// All keys of the file, with their JSON values.
         values: Vec<(String, String)>,
+    },
+    /// The leader proposes this after each attempt of an outgoing call. See [`crate::outgoing`].
+    RecordCallOutcome {
+        ready: ReadyCall,
+        /// The number of attempts that had finished before. Another number is refused as not found.
+        attempt: i32,
+        outcome: CallOutcome,
+    },
+    /// The leader proposes this for a ready call that its owner does not need any more.
+    DropCall(ReadyCall),
+    /// The handler of an asynchronous Nexus operation reports its end.
+    CompleteNexusOperation {
+        token: CallbackToken,
+        completion: Completion,
     },
 }
 

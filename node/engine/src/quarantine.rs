@@ -111,6 +111,7 @@ pub(crate) fn return_held(set: &mut WriteSet<'_>, run: &RunRef) -> Result<bool, 
         set.delete(held);
         let effect = match &*record {
             Record::Due(_) => Some(Effect::DueAt(set.now)),
+            Record::ReadyCall(ready) => Some(Effect::CallReady(ready.destination)),
             // If this start broke `apply` again, there would be no run to quarantine.
             Record::Message(message)
                 if matches!(message.body, MessageBody::StartChild(_))

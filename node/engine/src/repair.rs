@@ -112,6 +112,7 @@ fn add(owner: &mut AnyOwner<'_, '_>, needed: Needed) -> Result<(), Fault> {
                 let run = execution.run.clone();
                 execution.set.put(keys::run_key(&run.run), Record::Run(run));
             }
+            (TaskKind::Nexus, _) => {}
             (TaskKind::Workflow | TaskKind::Activity, owner) => {
                 if let Some(waiting) = activity::load(owner, subject)? {
                     activity::dispatch(owner, waiting)?;

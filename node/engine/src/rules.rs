@@ -153,6 +153,8 @@ rules! {
         "The state holds API keys.";
     ScopedConfig 3
         "Dynamic configuration has values for one namespace or task queue, and can come from a file. It sets default retry policies, limits of search attributes, the minimum retention and rate limits.";
+    Nexus 3
+        "Workflows call Nexus operations, and the leader makes outgoing calls.";
 }
 
 impl Meta {

@@ -78,7 +78,7 @@ impl Schema {
         M::decode(Bytes::from(known))
     }
 
-    fn strip<M: Message + Name + Default>(&self, request: &mut Proto<M>) {
+    pub(crate) fn strip<M: Message + Name + Default>(&self, request: &mut Proto<M>) {
         let known = self.decode(&request.encode_to_vec());
         *request = Proto(known.expect("what was just encoded can be decoded"));
     }
@@ -125,6 +125,8 @@ impl Schema {
                     self.strip(&mut **options);
                 }
             }
+            Mutation::RecordCallOutcome { outcome, .. } => outcome.strip(self),
+            Mutation::CompleteNexusOperation { completion, .. } => completion.strip(self),
             Mutation::Bootstrap { .. }
             | Mutation::SetConfig { .. }
             | Mutation::LoadConfigFile { .. }
@@ -139,6 +141,7 @@ impl Schema {
             | Mutation::FireDue(_)
             | Mutation::FireScheduleOnLowDisk(_)
             | Mutation::DeliverMessage(_)
+            | Mutation::DropCall(_)
             | Mutation::ResetStickyTaskQueue(_)
             | Mutation::ShutdownWorker { .. }
             | Mutation::AbandonStickyQueue(_)

@@ -24,6 +24,7 @@ mod posting;
 mod quarantine;
 mod queue;
 mod queue_config;
+mod ready_call;
 mod records;
 mod request;
 mod run;
@@ -99,6 +100,7 @@ pub mod keys {
     pub use super::queue_config::{
         queue_config_key, queue_config_prefix, queue_configs_prefix, queue_of_config_key,
     };
+    pub use super::ready_call::{destination_prefix, ready_call_key, ready_calls_prefix};
     pub use super::request::{request_key, request_of_key, request_prefix, typed_request_key};
     pub use super::run::run_key;
     pub use super::schedule::schedule_progress_key;
@@ -109,6 +111,7 @@ pub mod keys {
 
 use crate::extension::{self, Extended};
 use crate::id::RunRef;
+use crate::outgoing::ReadyCall;
 use crate::proto::Proto;
 use crate::reply::Fault;
 use bytes::Bytes;
@@ -212,6 +215,8 @@ pub enum Record {
     ApiKey(Box<ApiKey>),
     /// The keys and JSON values of the file of dynamic configuration, as it was last loaded.
     ConfigFile(BTreeMap<String, String>),
+    /// An outgoing call that the leader must make.
+    ReadyCall(ReadyCall),
 }
 
 impl Record {
@@ -231,6 +236,7 @@ impl Record {
             | Self::UserTimer(_)
             | Self::Request(_)
             | Self::Due(_)
+            | Self::ReadyCall(_)
             | Self::Visibility(_)
             | Self::Update(_)
             | Self::OpenUpdate(_)

@@ -169,6 +169,7 @@ fn claim_entry(
     let assigned = match reservation.queue.kind {
         TaskKind::Workflow => claim_workflow_task(set, reservation, &entry)?,
         TaskKind::Activity => claim_activity(set, reservation, &entry, sequence)?,
+        TaskKind::Nexus => None,
     };
     set.end_change(&entry.run);
     let Some(task) = assigned.map(Box::new) else {

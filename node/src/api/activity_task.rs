@@ -333,7 +333,7 @@ async fn by_token(
             Ok(ActivityTarget::Token(token))
         }
         AnyTask::Task(TaskToken {
-            kind: TaskKind::Workflow,
+            kind: TaskKind::Workflow | TaskKind::Nexus,
             ..
         })
         | AnyTask::Query(_) => Err(not_found(NOT_PENDING)),

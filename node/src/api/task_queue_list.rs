@@ -181,6 +181,7 @@ fn summary(backlog: &Backlog, pollers: RecentPollers, now: Timestamp) -> wire::T
     let kind = match backlog.queue.kind {
         TaskKind::Workflow => "workflow",
         TaskKind::Activity => "activity",
+        TaskKind::Nexus => "nexus",
     };
     let waited = backlog.oldest.map_or(0, |oldest| now.since(oldest).0);
     let poller = |(age, identity)| wire::TaskQueuePoller {

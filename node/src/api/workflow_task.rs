@@ -192,7 +192,7 @@ async fn workflow_token(
             Ok(token)
         }
         AnyTask::Task(TaskToken {
-            kind: TaskKind::Activity,
+            kind: TaskKind::Activity | TaskKind::Nexus,
             ..
         })
         | AnyTask::Query(_) => Err(not_found(TASK_NOT_FOUND)),

@@ -276,6 +276,7 @@ fn record_kind(record: &Record) -> &'static str {
         Record::ApiKey(_) => "api_key",
         Record::ConfigFile(_) => "config_file",
         Record::Posting => "posting",
+        Record::ReadyCall(_) => "ready_call",
         Record::IndexProgress(_) => "index_progress",
         Record::ExecutionCount(_) => "execution_count",
         Record::Quarantine(_) => "quarantine",

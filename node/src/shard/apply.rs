@@ -125,6 +125,7 @@ impl Machine {
                 | Effect::WorkflowTaskEnded { .. }
                 | Effect::DueAt(_)
                 | Effect::OutboxReady(_)
+                | Effect::CallReady(_)
                 | Effect::DeleteRun(_)
                 | Effect::BatchJobStarted
                 | Effect::ApiKeyRevoked

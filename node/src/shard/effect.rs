@@ -42,6 +42,7 @@ impl Core {
                         office.matching.forget_poller(&queues, &identity);
                     }
                 }
+                (Effect::CallReady(_), _) => {}
                 (Effect::ApiKeyRevoked, _) => self.revocations.send_replace(()),
                 (Effect::TaskQueued { queue }, Some(office)) => {
                     office.matching.task_queued(&queue);

@@ -81,6 +81,7 @@ impl state::Record for StateRecord {
             | Record::Request(_)
             | Record::BranchUse(_)
             | Record::Due(_)
+            | Record::ReadyCall(_)
             | Record::QueueTask(_)
             | Record::Visibility(_)
             | Record::OpenUpdate(_)

@@ -55,6 +55,7 @@ pub(crate) fn task_type(kind: TaskKind) -> &'static str {
     match kind {
         TaskKind::Workflow => "Workflow",
         TaskKind::Activity => "Activity",
+        TaskKind::Nexus => "Nexus",
     }
 }
 

@@ -65,6 +65,7 @@ fn check_queues(
                 };
                 queued == sequence && i64::try_from(task.number) == Ok(entry.subject)
             }),
+            TaskKind::Nexus => false,
             TaskKind::Activity => {
                 match tables
                     .get(&activity_key(&entry.run, entry.subject))?
@@ -161,7 +162,8 @@ fn is_due_item_current(
         | DueKind::NamespaceDeletion { .. }
         | DueKind::SearchIndex
         | DueKind::RepairAll { .. } => false,
-        DueKind::Repair { .. } => true,
+        // The retry of a call that has ended is dropped when its time comes.
+        DueKind::Repair { .. } | DueKind::CallRetry { .. } => true,
     })
 }
 

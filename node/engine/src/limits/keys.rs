@@ -24,6 +24,8 @@ pub(super) enum Kind {
     NeverZero,
     /// A rate limit, which the shell enforces.
     Rate,
+    /// A duration, which its user reads with `span_setting`.
+    Duration,
     MutationBudget,
     ReuseInterval,
     BacklogAge,
@@ -95,6 +97,12 @@ keys! {
     Namespace Rate "frontend.namespaceBurstRatio.visibility";
     Namespace Rate "frontend.namespaceCount";
     Namespace Rate "frontend.globalNamespaceCount";
+    Cluster Duration "component.nexusoperations.retryPolicy.initialInterval";
+    Cluster Duration "component.nexusoperations.retryPolicy.maxInterval";
+    Namespace Duration "component.nexusoperations.request.timeout";
+    Cluster Duration "component.callbacks.retryPolicy.initialInterval";
+    Cluster Duration "component.callbacks.retryPolicy.maxInterval";
+    Namespace Duration "component.callbacks.request.timeout";
 }
 
 impl UsedKey {
@@ -121,6 +129,7 @@ impl UsedKey {
                 set_limit(&mut limits.plain, &lower, value)?;
             }
             Kind::Rate => value::check_rate(value)?,
+            Kind::Duration => value::span(value).map(drop)?,
             Kind::MutationBudget => limits.mutation_steps = value::mutation_steps(value)?,
             Kind::ReuseInterval => limits.plain.workflow_id_reuse_interval = value::span(value)?,
             Kind::BacklogAge => limits.plain.backlog_negligible_age = value::span(value)?,

@@ -10,6 +10,7 @@ use crate::batch;
 use crate::execution::{Execution, activity};
 use crate::id::{ExecutionKind, QueueKey, RunRef};
 use crate::namespace;
+use crate::outgoing::{self, CallRef};
 use crate::owner::{AnyOwner, Owner};
 use crate::quarantine;
 use crate::read;
@@ -40,7 +41,9 @@ impl FireDue<'_> {
         // The release of a quarantined execution derives its other items again.
         if matches!(
             due.kind,
-            DueKind::Retention | DueKind::ScheduledWorkflowClosed { .. }
+            DueKind::Retention
+                | DueKind::ScheduledWorkflowClosed { .. }
+                | DueKind::CallRetry { .. }
         ) && set.follows(Rule::QuarantineRelease)
             && quarantine::contains(set, &due.run)?
         {
@@ -62,6 +65,14 @@ impl FireDue<'_> {
             repair::one(set, &due.run, from)?;
         } else if let DueKind::RepairAll { from } = due.kind {
             repair::all(set, from)?;
+        } else if let DueKind::CallRetry {
+            kind,
+            subject,
+            attempt,
+        } = due.kind
+        {
+            let run = due.run;
+            outgoing::retry_due(set, &CallRef { run, kind, subject }, attempt)?;
         } else if due.run.kind == ExecutionKind::Schedule {
             schedule::fire(set, due, disk)?;
         } else {
@@ -116,6 +127,7 @@ impl Handler for FireDue<'_> {
             DueKind::Retention
             | DueKind::NamespaceDeletion { .. }
             | DueKind::SearchIndex
+            | DueKind::CallRetry { .. }
             | DueKind::Repair { .. }
             | DueKind::RepairAll { .. } => Ok(Vec::new()),
         }
@@ -180,6 +192,7 @@ fn fire(mut execution: Execution<'_, '_>, key: &Key, due: Due) -> Result<(), Fau
         | DueKind::ScheduledWorkflowClosed { .. }
         | DueKind::NamespaceDeletion { .. }
         | DueKind::SearchIndex
+        | DueKind::CallRetry { .. }
         | DueKind::Repair { .. }
         | DueKind::RepairAll { .. } => Ok(()),
     }

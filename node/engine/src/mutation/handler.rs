@@ -168,4 +168,7 @@ handlers! {
     create_api_key::CreateApiKey { id, secret_hash, owner, roles, lifetime }
     revoke_api_key::RevokeApiKey { id }
     load_config_file::LoadConfigFile { values }
+    record_call_outcome::RecordCallOutcome { ready, attempt, outcome }
+    drop_call::DropCall(ready)
+    complete_nexus_operation::CompleteNexusOperation { token, completion }
 }

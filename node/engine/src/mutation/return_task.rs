@@ -18,6 +18,7 @@ impl Handler for ReturnTask<'_> {
     fn apply(&self, set: &mut WriteSet<'_>) -> Result<Reply, Stop> {
         let Self(token) = *self;
         match token.kind {
+            TaskKind::Nexus => Err(task_not_found().into()),
             TaskKind::Activity => {
                 let found = activity::find(set, &ActivityTarget::Token(token.clone()))?;
                 let mut owner = found.owner;
@@ -45,6 +46,7 @@ impl Handler for ReturnTask<'_> {
     fn queues(&self, tables: &dyn Tables) -> Result<Vec<QueueKey>, Fault> {
         let Self(token) = *self;
         match token.kind {
+            TaskKind::Nexus => Ok(Vec::new()),
             TaskKind::Activity => {
                 target::activity_queue(tables, &token.run, token.scheduled_event_id)
             }

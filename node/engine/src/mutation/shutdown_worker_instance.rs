@@ -30,7 +30,9 @@ impl Handler for ShutdownWorkerInstance<'_> {
             name: request.task_queue.clone(),
         };
         set.effects.push(Effect::WorkerShutDown {
-            queues: vec![queue(TaskKind::Workflow), queue(TaskKind::Activity)],
+            queues: [TaskKind::Workflow, TaskKind::Activity, TaskKind::Nexus]
+                .map(queue)
+                .into(),
             instance_key: request.worker_instance_key.clone(),
             identity: request.identity.clone(),
         });

@@ -7,6 +7,7 @@ use crate::id::{QueueKey, TaskKind};
 use crate::proto::Proto;
 use crate::read::queue;
 use crate::reply::{Refusal, Reply, Stop};
+use crate::rules::Rule;
 use crate::tables::{Record, WriteSet, keys};
 use crate::time::Timestamp;
 use std::collections::BTreeSet;
@@ -32,6 +33,7 @@ impl Handler for UpdateTaskQueueConfig<'_> {
         let namespace = namespace_of(set, &request.namespace)?.number;
         let kind = match request.task_queue_type() {
             TaskQueueType::Activity => TaskKind::Activity,
+            TaskQueueType::Nexus if set.follows(Rule::Nexus) => TaskKind::Nexus,
             TaskQueueType::Workflow | TaskQueueType::Unspecified | TaskQueueType::Nexus => {
                 TaskKind::Workflow
             }

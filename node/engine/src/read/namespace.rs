@@ -179,3 +179,14 @@ pub fn limits_by_number(tables: &dyn Tables, number: NamespaceNumber) -> Result<
         limits_in(tables, found.as_ref().map_or("", |found| &found.name))
     })
 }
+
+/// Returns the duration that a key of the dynamic configuration has in a namespace.
+pub fn span_setting(
+    tables: &dyn Tables,
+    key: &str,
+    namespace: &str,
+) -> Result<Option<crate::time::Span>, Fault> {
+    let queue = None;
+    let value = setting_in(tables, key, &Scope { namespace, queue })?;
+    Ok(value.as_ref().and_then(crate::limits::span_of))
+}

@@ -1,7 +1,9 @@
 //! The index of due times: timers, time-outs, retries and retention, in one order.
 
 use super::key::{INDEXES, Key, KeyWriter, index_family, run_prefix};
+use super::ready_call::call_kind_byte;
 use crate::id::RunRef;
+use crate::outgoing::CallKind;
 use crate::time::Timestamp;
 use serde::{Deserialize, Serialize};
 
@@ -67,6 +69,13 @@ pub enum DueKind {
     Repair { from: Key },
     /// The repair of all executions continues at this key of the lists. The item belongs to no run.
     RepairAll { from: Key },
+    /// The next attempt of an outgoing call begins.
+    CallRetry {
+        kind: CallKind,
+        subject: i64,
+        /// The number of attempts that have finished.
+        attempt: i32,
+    },
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -123,6 +132,9 @@ pub fn due_key(at: Timestamp, run: &RunRef, kind: &DueKind) -> Key {
         DueKind::SearchIndex => writer.byte(15),
         DueKind::Repair { .. } => writer.byte(16),
         DueKind::RepairAll { .. } => writer.byte(17),
+        DueKind::CallRetry { kind, subject, .. } => {
+            writer.byte(45).byte(call_kind_byte(*kind)).i64(*subject)
+        }
     }
     .done()
 }

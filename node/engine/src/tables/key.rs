@@ -40,6 +40,7 @@ pub(crate) mod index_family {
     pub(crate) const EXECUTION_COUNT: u8 = 7;
     pub(crate) const QUARANTINE: u8 = 8;
     pub(crate) const HELD: u8 = 9;
+    pub(crate) const READY_CALL: u8 = 19;
 }
 
 #[derive(Debug)]

@@ -64,11 +64,7 @@ pub fn queue_of_key(key: &[u8]) -> Option<(QueueKey, u64)> {
     let (length, rest) = rest.split_first_chunk()?;
     let (name, rest) = rest.split_at_checked(usize::from(u16::from_be_bytes(*length)))?;
     let sequence: [u8; 8] = rest.try_into().ok()?;
-    let kind = if *kind == 0 {
-        TaskKind::Workflow
-    } else {
-        TaskKind::Activity
-    };
+    let kind = TaskKind::of_byte(*kind)?;
     let namespace = NamespaceNumber(u32::from_be_bytes(*namespace));
     let name = std::str::from_utf8(name).ok()?.to_owned();
     Some((
@@ -82,13 +78,9 @@ pub fn queue_of_key(key: &[u8]) -> Option<(QueueKey, u64)> {
 }
 
 fn queue_writer(queue: &QueueKey) -> KeyWriter {
-    let kind = match queue.kind {
-        TaskKind::Workflow => 0,
-        TaskKind::Activity => 1,
-    };
     KeyWriter::new(INDEXES, 17 + queue.name.len())
         .byte(index_family::QUEUE)
         .u32(queue.namespace.0)
-        .byte(kind)
+        .byte(queue.kind.byte())
         .text(&queue.name)
 }

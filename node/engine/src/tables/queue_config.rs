@@ -5,12 +5,8 @@ use crate::id::{NamespaceNumber, QueueKey, TaskKind};
 
 #[must_use]
 pub fn queue_config_key(queue: &QueueKey) -> Key {
-    let kind = match queue.kind {
-        TaskKind::Workflow => 0,
-        TaskKind::Activity => 1,
-    };
     writer(queue.namespace, queue.name.len())
-        .byte(kind)
+        .byte(queue.kind.byte())
         .text(&queue.name)
         .done()
 }
@@ -36,10 +32,7 @@ pub fn queue_of_config_key(key: &[u8]) -> Option<QueueKey> {
     let (namespace, rest) = rest.split_first_chunk()?;
     let (kind, rest) = rest.split_first()?;
     let (_, name) = rest.split_first_chunk::<2>()?;
-    let kind = match kind {
-        0 => TaskKind::Workflow,
-        _ => TaskKind::Activity,
-    };
+    let kind = TaskKind::of_byte(*kind)?;
     Some(QueueKey {
         namespace: NamespaceNumber(u32::from_be_bytes(*namespace)),
         kind,

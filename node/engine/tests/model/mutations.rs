@@ -485,6 +485,7 @@ impl Walk {
         let tasks = match kind {
             TaskKind::Workflow => &mut self.workflow_tasks,
             TaskKind::Activity => &mut self.activity_tasks,
+            TaskKind::Nexus => return None,
         };
         let last = tasks.len().checked_sub(1)?;
         let index = last - back.min(last);

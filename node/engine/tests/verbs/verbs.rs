@@ -192,6 +192,7 @@ impl Script {
             Effect::RunChanged { .. }
             | Effect::WorkflowTaskEnded { .. }
             | Effect::DueAt(_)
+            | Effect::CallReady(_)
             | Effect::ApiKeyRevoked
             | Effect::BatchJobStarted
             | Effect::QueueConfigChanged { .. }
@@ -524,6 +525,7 @@ pub(crate) fn kind_text(kind: TaskKind) -> &'static str {
     match kind {
         TaskKind::Workflow => "workflow",
         TaskKind::Activity => "activity",
+        TaskKind::Nexus => "nexus",
     }
 }
 

@@ -130,6 +130,7 @@ impl Backlog {
                 Some(_) => true,
                 None => false,
             },
+            TaskKind::Nexus => false,
             TaskKind::Activity if run.is_none() && task.run.kind == ExecutionKind::Workflow => {
                 false
             }

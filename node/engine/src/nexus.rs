@@ -1,0 +1,3 @@
+//! Nexus operations.
+
+pub(crate) mod call;

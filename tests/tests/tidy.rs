@@ -174,6 +174,14 @@ fn storage_knows_neither_engine_nor_raft() {
     );
 }
 
+/// Decision 0021.
+#[test]
+fn nexus_over_http_knows_only_the_api() {
+    for word in ["steadfast_engine", "steadfast_storage", "steadfast_raft"] {
+        assert_none(word, &lines_with("node/nexus", word, &[]));
+    }
+}
+
 /// Decision 0008.
 #[test]
 fn planted_bugs_are_in_builds_of_tests_only() {

@@ -4,7 +4,7 @@
 
 use crate::json_text::Json;
 use crate::payload::{self, Payloads};
-use crate::schema::{PAYLOAD, PAYLOADS, is_well_known};
+use crate::schema::{PAYLOAD, PAYLOADS, is_well_known, pool};
 use prost::Message;
 use prost_reflect::{DynamicMessage, EnumDescriptor, FieldDescriptor, Kind, MessageDescriptor};
 use serde_json::Value;
@@ -47,10 +47,21 @@ fn is_long_list(json: Json<'_>) -> bool {
 
 type Encoded = Result<Vec<u8>, ReadError>;
 
+/// Encodes a message that another server wrote, with long payloads. That server may be newer, so
+/// unknown fields are left out. The name is a full one, such as `temporal.api.failure.v1.Failure`.
+#[must_use]
+pub fn from_text(name: &str, text: &[u8]) -> Option<Vec<u8>> {
+    let mut encoder = Encoder::new(Payloads::Long);
+    encoder.skips_unknown = true;
+    let message = pool().get_message_by_name(name)?;
+    encoder.message(&message, Json::parse(text).ok()?).ok()
+}
+
 /// Encodes the parts of one request.
 #[derive(Debug)]
 pub(crate) struct Encoder {
     payloads: Payloads,
+    skips_unknown: bool,
     depth: usize,
     values: usize,
 }
@@ -59,6 +70,7 @@ impl Encoder {
     pub(crate) fn new(payloads: Payloads) -> Self {
         Self {
             payloads,
+            skips_unknown: false,
             depth: 0,
             values: 0,
         }
@@ -90,6 +102,9 @@ impl Encoder {
         let (mut out, mut seen, mut oneofs) = (Vec::new(), Vec::new(), Vec::new());
         for (key, value) in members {
             let field = key.string().and_then(|name| field_named(message, &name));
+            if field.is_none() && self.skips_unknown {
+                continue;
+            }
             let field = field.ok_or_else(|| ReadError::UnknownField {
                 message: message.name().to_owned(),
                 key: key.text().to_owned(),

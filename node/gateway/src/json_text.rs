@@ -5,24 +5,24 @@ use serde::de::IgnoredAny;
 
 /// The text of one valid JSON value, without space around it.
 #[derive(Debug, Clone, Copy)]
-pub(crate) struct Json<'a>(&'a str);
+pub struct Json<'a>(&'a str);
 
 impl<'a> Json<'a> {
-    pub(crate) fn parse(bytes: &'a [u8]) -> Result<Self, serde_json::Error> {
+    pub fn parse(bytes: &'a [u8]) -> Result<Self, serde_json::Error> {
         let text = std::str::from_utf8(bytes).map_err(serde::de::Error::custom)?;
         serde_json::from_str::<IgnoredAny>(text)?;
         Ok(Self(text.trim_ascii()))
     }
 
-    pub(crate) fn text(self) -> &'a str {
+    pub fn text(self) -> &'a str {
         self.0
     }
 
-    pub(crate) fn is_null(self) -> bool {
+    pub fn is_null(self) -> bool {
         self.0 == "null"
     }
 
-    pub(crate) fn string(self) -> Option<String> {
+    pub fn string(self) -> Option<String> {
         serde_json::from_str(self.0).ok()
     }
 
@@ -32,7 +32,7 @@ impl<'a> Json<'a> {
     }
 
     /// Returns the keys and values of an object.
-    pub(crate) fn members(self) -> Option<impl Iterator<Item = (Self, Self)>> {
+    pub fn members(self) -> Option<impl Iterator<Item = (Self, Self)>> {
         let mut values = values(self.0.strip_prefix('{')?);
         Some(std::iter::from_fn(move || values.next().zip(values.next())))
     }

@@ -17,6 +17,8 @@ mod tests;
 mod to_json;
 
 pub use client::{Client, Stack};
+pub use from_json::from_text;
+pub use json_text::Json;
 pub use payload::Payloads;
 pub use room::{Room, discard};
 pub use status::http_code;

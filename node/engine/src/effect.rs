@@ -63,6 +63,8 @@ pub enum Effect {
     },
     /// An API key was revoked: each node checks the keys of its open calls again.
     ApiKeyRevoked,
+    /// The routing of a queue, or the set of versions that poll it, has changed.
+    RoutingChanged(QueueKey),
 }
 
 /// How an update ended without an event.

@@ -16,6 +16,7 @@ pub mod causes;
 pub mod check;
 mod command;
 pub mod cron;
+pub mod deployment;
 pub mod effect;
 pub mod event;
 pub mod execution;

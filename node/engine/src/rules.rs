@@ -155,6 +155,8 @@ rules! {
         "Dynamic configuration has values for one namespace or task queue, and can come from a file. It sets default retry policies, limits of search attributes, the minimum retention and rate limits.";
     Nexus 3
         "Workflows call Nexus operations, and the leader makes outgoing calls.";
+    WorkerDeployments 3
+        "Worker deployments have versions, which decide which workers get a task.";
 }
 
 impl Meta {

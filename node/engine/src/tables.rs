@@ -11,6 +11,7 @@ mod batch;
 mod capacity;
 mod child;
 mod closed_queue;
+mod deployment;
 mod due;
 mod execution_count;
 mod external;
@@ -42,6 +43,7 @@ pub(crate) use capacity::RECORDS_FULL;
 pub use capacity::{KEY_BYTES_MAX, RECORD_BYTES_MAX};
 pub use child::Child;
 pub use closed_queue::{ClosedQueue, RETENTION as CLOSED_QUEUE_RETENTION};
+pub use deployment::{Deployment, DeploymentRouting, DeploymentVersion, Drainage};
 pub use due::{Due, DueKind};
 pub use execution_count::Shown;
 pub use external::{External, ExternalKind};
@@ -79,6 +81,11 @@ pub mod keys {
     pub use super::batch::batch_progress_key;
     pub use super::child::{child_key, child_prefix};
     pub use super::closed_queue::{closed_queue_key, closed_queue_prefix};
+    pub use super::deployment::{
+        deployment_key, deployments_prefix, namespace_pinned_runs_prefix, pinned_run_key,
+        pinned_runs_prefix, queue_versions_key, queue_versions_prefix, version_key,
+        versions_prefix,
+    };
     pub use super::due::{due_end, due_key, due_prefix, due_time};
     pub use super::execution_count::{
         execution_count_key, execution_counts, execution_counts_prefix, type_and_status_of_count,
@@ -109,6 +116,7 @@ pub mod keys {
     pub use super::visibility::{lists_prefix, visibility_key, visibility_prefix};
 }
 
+use crate::deployment::VersionId;
 use crate::extension::{self, Extended};
 use crate::id::RunRef;
 use crate::outgoing::ReadyCall;
@@ -118,7 +126,7 @@ use bytes::Bytes;
 use prost::{DecodeError, Message as _};
 use serde::de::Error as _;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use steadfast_proto::temporal::taskqueue::v1::TaskQueueConfig;
 
@@ -217,6 +225,14 @@ pub enum Record {
     ConfigFile(BTreeMap<String, String>),
     /// An outgoing call that the leader must make.
     ReadyCall(ReadyCall),
+    /// A worker deployment, by name.
+    Deployment(Box<Deployment>),
+    /// A version of a worker deployment.
+    DeploymentVersion(Box<DeploymentVersion>),
+    /// The versions whose workers have polled a task queue.
+    QueueVersions(BTreeSet<VersionId>),
+    /// An entry of the index of open runs that are pinned to a version.
+    PinnedRun(RunRef),
 }
 
 impl Record {
@@ -251,6 +267,10 @@ impl Record {
             | Self::BatchJob(_)
             | Self::BatchProgress(_)
             | Self::QueueConfig(_)
+            | Self::Deployment(_)
+            | Self::DeploymentVersion(_)
+            | Self::QueueVersions(_)
+            | Self::PinnedRun(_)
             | Self::Posting
             | Self::IndexProgress(_)
             | Self::ExecutionCount(_)

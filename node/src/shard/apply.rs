@@ -128,6 +128,7 @@ impl Machine {
                 | Effect::CallReady(_)
                 | Effect::DeleteRun(_)
                 | Effect::BatchJobStarted
+                | Effect::RoutingChanged(_)
                 | Effect::ApiKeyRevoked
                 | Effect::QueueConfigChanged { .. }
                 | Effect::WorkerShutDown { .. } => None,

@@ -44,7 +44,7 @@ impl Core {
                 }
                 (Effect::CallReady(_), _) => {}
                 (Effect::ApiKeyRevoked, _) => self.revocations.send_replace(()),
-                (Effect::TaskQueued { queue }, Some(office)) => {
+                (Effect::TaskQueued { queue } | Effect::RoutingChanged(queue), Some(office)) => {
                     office.matching.task_queued(&queue);
                     self.request_claims(office, &queue);
                 }
@@ -66,6 +66,7 @@ impl Core {
                     | Effect::OutboxReady(_)
                     | Effect::DeleteRun(_)
                     | Effect::BatchJobStarted
+                    | Effect::RoutingChanged(_)
                     | Effect::QueueConfigChanged { .. },
                     None,
                 ) => {}

@@ -66,6 +66,16 @@ impl state::Record for StateRecord {
                     + activity.scheduled.encoded_len()
                     + details.map_or(0, |details| details.encoded_len())
             }
+            Record::Deployment(deployment) => 1_024 + 128 * deployment.build_ids.len(),
+            Record::DeploymentVersion(version) => {
+                let metadata = version.metadata.as_ref().map_or(0, |it| it.encoded_len());
+                let compute = version
+                    .compute_config
+                    .as_ref()
+                    .map_or(0, |it| it.encoded_len());
+                1_024 + 128 * version.queues.len() + metadata + compute
+            }
+            Record::QueueVersions(versions) => 256 * versions.len(),
             Record::Child(_)
             | Record::External(_)
             | Record::BatchProgress(_)
@@ -87,6 +97,7 @@ impl state::Record for StateRecord {
             | Record::OpenUpdate(_)
             | Record::ClosedQueue(_)
             | Record::Quarantine(_)
+            | Record::PinnedRun(_)
             | Record::IndexProgress(_) => 256,
             Record::Posting | Record::ExecutionCount(_) => 0,
         };

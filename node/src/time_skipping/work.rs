@@ -64,7 +64,9 @@ pub(super) async fn find(shard: &Shard, queues: &mut Queues) -> Result<Option<Wo
                 return Ok(None);
             }
             work.activities.extend(activity_start(&view, due)?);
-            if work.next_due.is_none() && due.kind != DueKind::Retention {
+            if work.next_due.is_none()
+                && !matches!(due.kind, DueKind::Retention | DueKind::Drainage(_))
+            {
                 work.next_due = due_time(key);
             }
         }

@@ -161,6 +161,7 @@ fn is_due_item_current(
         | DueKind::ScheduledWorkflowClosed { .. }
         | DueKind::NamespaceDeletion { .. }
         | DueKind::SearchIndex
+        | DueKind::Drainage(_)
         | DueKind::RepairAll { .. } => false,
         // The retry of a call that has ended is dropped when its time comes.
         DueKind::Repair { .. } | DueKind::CallRetry { .. } => true,

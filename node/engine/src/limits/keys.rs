@@ -1,6 +1,7 @@
 //! The table of all keys that this program uses: how far each can be constrained, and which values it
 //! accepts. The scopes are Temporal's.
 
+use super::deployment::DeploymentKey;
 use super::older::{check_new_value, set_limit};
 use super::resolved::NamespaceLimits;
 use super::value::{self, Expected};
@@ -35,6 +36,7 @@ pub(super) enum Kind {
     AttributeCount,
     AttributeBytes,
     AllAttributesBytes,
+    Deployment(DeploymentKey),
 }
 
 #[derive(Debug, Clone, Copy)]
@@ -45,9 +47,9 @@ pub(super) struct UsedKey {
 }
 
 macro_rules! keys {
-    ($($reach:ident $kind:ident $name:expr;)*) => {
+    ($($reach:ident $kind:ident $name:expr $(=> $part:expr)?;)*) => {
         pub(super) const KEYS: &[UsedKey] = &[
-            $(UsedKey { name: $name, reach: Reach::$reach, kind: Kind::$kind },)*
+            $(UsedKey { name: $name, reach: Reach::$reach, kind: Kind::$kind $(($part))? },)*
         ];
     };
 }
@@ -83,6 +85,15 @@ keys! {
     Cluster RetentionMin "system.namespaceMinRetentionLocal";
     TaskQueue BacklogAge "matching.backlogNegligibleAge";
     TaskQueue Plain "matching.enableFairness";
+    Namespace Deployment "system.enableDeploymentVersions" => DeploymentKey::Enabled;
+    Namespace Deployment "history.enableVersionReactivationSignals" => DeploymentKey::Reactivates;
+    Namespace Deployment "matching.maxDeployments" => DeploymentKey::Deployments;
+    Namespace Deployment "matching.maxVersionsInDeployment" => DeploymentKey::Versions;
+    Namespace Deployment "matching.maxTaskQueuesInDeploymentVersion" => DeploymentKey::QueuesInVersion;
+    Namespace Deployment "matching.maxVersionsInTaskQueue" => DeploymentKey::VersionsInQueue;
+    Namespace Deployment "matching.wv.VersionDrainageStatusVisibilityGracePeriod" => DeploymentKey::DrainageGrace;
+    Namespace Deployment "matching.wv.VersionDrainageStatusRefreshInterval" => DeploymentKey::DrainageInterval;
+    Namespace Deployment "matching.PollerHistoryTTL" => DeploymentKey::PollerRetention;
     Namespace Plain "worker.batcherRPS";
     Namespace AttributeCount "frontend.searchAttributesNumberOfKeysLimit";
     Namespace AttributeBytes "frontend.searchAttributesSizeOfValueLimit";
@@ -129,6 +140,7 @@ impl UsedKey {
                 set_limit(&mut limits.plain, &lower, value)?;
             }
             Kind::Rate => value::check_rate(value)?,
+            Kind::Deployment(key) => key.set(&mut limits.deployments, value)?,
             Kind::Duration => value::span(value).map(drop)?,
             Kind::MutationBudget => limits.mutation_steps = value::mutation_steps(value)?,
             Kind::ReuseInterval => limits.plain.workflow_id_reuse_interval = value::span(value)?,

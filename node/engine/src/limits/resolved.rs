@@ -6,6 +6,7 @@ use super::entries::{self, Entries};
 use super::keys::{Kind, UsedKey};
 use super::value;
 use crate::budget::MUTATION_STEPS;
+use crate::deployment::DeploymentSettings;
 use crate::namespace::RETENTION_MIN;
 use crate::retry::RetryDefaults;
 use crate::search_attribute::SearchAttributeLimits;
@@ -26,6 +27,7 @@ pub(crate) struct NamespaceLimits {
     pub(crate) search_attributes: SearchAttributeLimits,
     pub(crate) retention_min: Span,
     pub(crate) mutation_steps: u64,
+    pub(crate) deployments: DeploymentSettings,
 }
 
 impl Default for NamespaceLimits {
@@ -37,6 +39,7 @@ impl Default for NamespaceLimits {
             search_attributes: SearchAttributeLimits::default(),
             retention_min: RETENTION_MIN,
             mutation_steps: MUTATION_STEPS,
+            deployments: DeploymentSettings::default(),
         }
     }
 }

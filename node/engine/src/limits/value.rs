@@ -47,7 +47,7 @@ pub(super) fn all_attributes_bytes(value: &Value) -> Result<usize, Expected> {
     up_to(value, ALL_ATTRIBUTES_BYTES_MAX).ok_or("a whole number from 0 to 1048576")
 }
 
-fn up_to(value: &Value, most: u64) -> Option<usize> {
+pub(super) fn up_to(value: &Value, most: u64) -> Option<usize> {
     let number = value.as_u64().filter(|number| *number <= most)?;
     usize::try_from(number).ok()
 }

@@ -7,6 +7,7 @@ use super::handler::{Handler, Source};
 use super::target;
 use crate::activity_execution::ActivityExecution;
 use crate::batch;
+use crate::deployment;
 use crate::execution::{Execution, activity};
 use crate::id::{ExecutionKind, QueueKey, RunRef};
 use crate::namespace;
@@ -59,6 +60,8 @@ impl FireDue<'_> {
         set.delete(key.clone());
         if let DueKind::NamespaceDeletion { delete_after } = due.kind {
             namespace::deletion::fire(set, due.run.namespace, delete_after)?;
+        } else if let DueKind::Drainage(version) = &due.kind {
+            deployment::check_drainage(set, due.run.namespace, version)?;
         } else if due.kind == DueKind::SearchIndex {
             visibility::continue_index(set)?;
         } else if let DueKind::Repair { from } = due.kind {
@@ -127,6 +130,7 @@ impl Handler for FireDue<'_> {
             DueKind::Retention
             | DueKind::NamespaceDeletion { .. }
             | DueKind::SearchIndex
+            | DueKind::Drainage(_)
             | DueKind::CallRetry { .. }
             | DueKind::Repair { .. }
             | DueKind::RepairAll { .. } => Ok(Vec::new()),
@@ -192,6 +196,7 @@ fn fire(mut execution: Execution<'_, '_>, key: &Key, due: Due) -> Result<(), Fau
         | DueKind::ScheduledWorkflowClosed { .. }
         | DueKind::NamespaceDeletion { .. }
         | DueKind::SearchIndex
+        | DueKind::Drainage(_)
         | DueKind::CallRetry { .. }
         | DueKind::Repair { .. }
         | DueKind::RepairAll { .. } => Ok(()),

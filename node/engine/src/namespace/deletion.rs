@@ -150,14 +150,18 @@ fn has_executions(set: &WriteSet<'_>, namespace: NamespaceNumber) -> Result<bool
     Ok(false)
 }
 
-/// Deletes entries of task queues, which no poll will claim, and the configurations of the queues.
-/// Returns whether it deleted any.
+/// Deletes entries of task queues, which no poll will claim, the configurations of the queues, and
+/// worker deployments. Returns whether it deleted any.
 fn delete_queues(set: &mut WriteSet<'_>, namespace: NamespaceNumber) -> Result<bool, Fault> {
     let mut deleted = false;
     for prefix in [
         keys::namespace_queues_prefix(namespace),
         keys::closed_queue_prefix(namespace),
         keys::queue_config_prefix(namespace),
+        keys::queue_versions_prefix(namespace),
+        keys::versions_prefix(namespace),
+        keys::deployments_prefix(namespace),
+        keys::namespace_pinned_runs_prefix(namespace),
     ] {
         for (key, _) in set.scan_prefix(&prefix, set.slice(ENTRIES_MAX), false)? {
             set.delete(key);

@@ -105,7 +105,7 @@ pub fn meta(tables: &dyn Tables) -> Result<Meta, Fault> {
     }
 }
 
-fn with_config<T>(
+pub(crate) fn with_config<T>(
     tables: &dyn Tables,
     read: impl FnOnce(&Config) -> Result<T, Fault>,
 ) -> Result<T, Fault> {

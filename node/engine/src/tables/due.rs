@@ -2,6 +2,7 @@
 
 use super::key::{INDEXES, Key, KeyWriter, index_family, run_prefix};
 use super::ready_call::call_kind_byte;
+use crate::deployment::VersionId;
 use crate::id::RunRef;
 use crate::outgoing::CallKind;
 use crate::time::Timestamp;
@@ -76,6 +77,8 @@ pub enum DueKind {
         /// The number of attempts that have finished.
         attempt: i32,
     },
+    /// The next check of a draining version. The item belongs to no run.
+    Drainage(VersionId),
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -132,6 +135,10 @@ pub fn due_key(at: Timestamp, run: &RunRef, kind: &DueKind) -> Key {
         DueKind::SearchIndex => writer.byte(15),
         DueKind::Repair { .. } => writer.byte(16),
         DueKind::RepairAll { .. } => writer.byte(17),
+        DueKind::Drainage(version) => writer
+            .byte(30)
+            .text(&version.deployment)
+            .text(&version.build_id),
         DueKind::CallRetry { kind, subject, .. } => {
             writer.byte(45).byte(call_kind_byte(*kind)).i64(*subject)
         }

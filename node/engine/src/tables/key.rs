@@ -40,6 +40,10 @@ pub(crate) mod index_family {
     pub(crate) const EXECUTION_COUNT: u8 = 7;
     pub(crate) const QUARANTINE: u8 = 8;
     pub(crate) const HELD: u8 = 9;
+    pub(crate) const DEPLOYMENT: u8 = 10;
+    pub(crate) const VERSION: u8 = 11;
+    pub(crate) const QUEUE_VERSIONS: u8 = 12;
+    pub(crate) const PINNED_RUN: u8 = 13;
     pub(crate) const READY_CALL: u8 = 19;
 }
 

@@ -195,6 +195,7 @@ impl Script {
             | Effect::CallReady(_)
             | Effect::ApiKeyRevoked
             | Effect::BatchJobStarted
+            | Effect::RoutingChanged(_)
             | Effect::QueueConfigChanged { .. }
             | Effect::OutboxReady(_) => {}
         }

@@ -8,6 +8,7 @@ use steadfast_engine::limits::Scope;
 use steadfast_engine::read::namespace::{by_number, setting_in};
 use steadfast_engine::tables::{Changes, KEY_BYTES_MAX, RECORD_BYTES_MAX, keys::SETTINGS};
 use steadfast_engine::{Fault, Key, Record, Tables};
+use steadfast_nexus::AllowedAddresses;
 use steadfast_planted::{Bug, planted};
 use steadfast_storage::codec;
 use steadfast_storage::state::{self, DecodeError, MAX_VALUE_BYTES, StateFault};
@@ -137,6 +138,16 @@ impl View {
         let found = by_number(self, namespace)?;
         let namespace = found.as_ref().map_or("", |found| &found.name);
         setting_in(self, key, &Scope { namespace, queue })
+    }
+
+    /// Returns the addresses to which the calls of a namespace may go.
+    pub(crate) fn allowed_addresses(&self, namespace: &str) -> Result<AllowedAddresses, Fault> {
+        let queue = None;
+        let value = |key| setting_in(self, key, &Scope { namespace, queue });
+        // Temporal 1.31 has the second name.
+        let value =
+            value("callback.allowedAddresses")?.or(value("component.callbacks.allowedAddresses")?);
+        Ok(AllowedAddresses::from_json(&value.unwrap_or_default()))
     }
 
     /// Returns the index of the last log entry that the view contains; 0 before the first.

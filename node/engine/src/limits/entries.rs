@@ -2,7 +2,7 @@
 //! and the order in which its entries apply.
 
 use super::Scope;
-use super::keys::{Reach, UsedKey};
+use super::keys::{Kind, Reach, UsedKey};
 use super::value::{lower_case_fields, shown};
 use crate::id::TaskKind;
 use serde_json::Value;
@@ -93,7 +93,9 @@ pub(super) fn parse<'a, T>(
     convert: impl Fn(&Value) -> T,
 ) -> Parsed<'a, T> {
     let (mut entries, mut kept, mut problems) = (Entries::default(), Vec::new(), Vec::new());
-    let list = json.as_array().filter(|list| !list.is_empty());
+    // The plain value of some keys is a list itself.
+    let is_plain = matches!(key.kind, Kind::Addresses | Kind::Texts) && key.check(json).is_ok();
+    let list = json.as_array().filter(|list| !list.is_empty() && !is_plain);
     if list.is_none() {
         match key.check(json) {
             Ok(()) => drop(entries.insert(Constraints::default(), convert(json))),

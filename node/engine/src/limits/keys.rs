@@ -37,6 +37,11 @@ pub(super) enum Kind {
     AttributeBytes,
     AllAttributesBytes,
     Deployment(DeploymentKey),
+    /// A list of patterns for the addresses of outgoing calls.
+    Addresses,
+    /// A list of texts.
+    Texts,
+    Text,
 }
 
 #[derive(Debug, Clone, Copy)]
@@ -98,6 +103,10 @@ keys! {
     Namespace AttributeCount "frontend.searchAttributesNumberOfKeysLimit";
     Namespace AttributeBytes "frontend.searchAttributesSizeOfValueLimit";
     Namespace AllAttributesBytes "frontend.searchAttributesTotalSizeLimit";
+    Namespace Addresses "callback.allowedAddresses";
+    Namespace Addresses "component.callbacks.allowedAddresses";
+    Cluster Text "component.nexusoperations.callback.endpoint.template";
+    Cluster Texts "frontend.nexusRequestHeadersBlacklist";
     Cluster Rate "frontend.rps";
     Cluster Rate "frontend.globalRPS";
     Namespace Rate "frontend.namespaceRPS";
@@ -148,6 +157,9 @@ impl UsedKey {
             Kind::RetentionMin => limits.retention_min = value::span(value)?,
             Kind::ActivityRetry => limits.activity_retry = value::retry_defaults(value)?,
             Kind::WorkflowRetry => limits.workflow_retry = value::retry_defaults(value)?,
+            Kind::Addresses => value::check_addresses(value)?,
+            Kind::Texts => value::check_texts(value)?,
+            Kind::Text => value.as_str().map(drop).ok_or("a text")?,
             Kind::AttributeCount => attributes.count_max = value::attribute_count(value)?,
             Kind::AttributeBytes => attributes.value_bytes_max = value::attribute_bytes(value)?,
             Kind::AllAttributesBytes => {

@@ -29,6 +29,28 @@ pub(super) fn check_rate(value: &Value) -> Result<(), Expected> {
     rate.map(drop).ok_or("a number, not negative")
 }
 
+pub(super) fn check_texts(value: &Value) -> Result<(), Expected> {
+    let list = value
+        .as_array()
+        .filter(|it| it.iter().all(Value::is_string));
+    list.map(drop).ok_or("a list of texts")
+}
+
+pub(super) fn check_addresses(value: &Value) -> Result<(), Expected> {
+    let is_valid = |(name, value): (&String, &&Value)| match name.as_str() {
+        "pattern" => value.as_str().is_some_and(|it| !it.contains(['/', '@'])),
+        "allowinsecure" => value.is_boolean(),
+        _ => false,
+    };
+    let is_entry = |entry: &Value| {
+        let fields = lower_case_fields(entry);
+        fields.is_some_and(|it| it.contains_key("pattern") && it.iter().all(is_valid))
+    };
+    let list = value.as_array().filter(|list| list.iter().all(is_entry));
+    let expected = r#"a list such as [{"Pattern": "*.example.com:8443", "AllowInsecure": false}]"#;
+    list.map(drop).ok_or(expected)
+}
+
 pub(super) fn mutation_steps(value: &Value) -> Result<u64, Expected> {
     let steps = value.as_u64();
     let steps = steps.filter(|steps| (1..=MUTATION_STEPS).contains(steps));

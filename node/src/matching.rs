@@ -6,6 +6,7 @@
 //! the poll as a hint, or a claim for this poll. Afterwards the poll gets its answer, or returns to the head of
 //! the line. A held poll is in no line, so that two proposals never get the same poll.
 
+mod direct;
 mod fair_claims;
 mod fairness;
 mod key_limits;
@@ -14,13 +15,13 @@ mod line;
 mod pollers;
 mod rates;
 
+pub use direct::DirectTask;
 pub(crate) use fairness::FairnessSettings;
 pub(crate) use pollers::RecentPollers;
 pub(crate) use rates::TaskRates;
 
 pub(crate) use limiter::Limiter;
 
-use crate::queries::QueryTask;
 use crate::shard::{Poll, Polled, Unavailable};
 use fairness::FairBacklog;
 use line::{Line, POLLER_RETENTION, Waiter};
@@ -37,8 +38,8 @@ use tokio::time::Instant;
 const POLLS_MAX: usize = 20_000;
 /// Limits the waiting polls of one queue.
 const POLLS_OF_QUEUE_MAX: usize = 5_000;
-/// Limits the queries of one queue that wait for a poll.
-const QUERIES_OF_QUEUE_MAX: usize = 1_000;
+/// Limits the direct tasks of one queue that wait for a poll.
+const DIRECT_OF_QUEUE_MAX: usize = 1_000;
 /// Above this number of queues, the pollers of idle queues are forgotten after [`rates::WINDOW`].
 const LINES_MAX: usize = 50_000;
 /// A poll with less time left is not reserved: an unused reservation could hold it past its deadline.
@@ -159,7 +160,7 @@ impl Matching {
             deadline,
             answer,
         };
-        let Some(mut waiter) = line.give_query(waiter) else {
+        let Some(mut waiter) = line.give_direct(waiter) else {
             return Ok(answered);
         };
         // A client repeats its poll after a broken connection: the newer call replaces the older.
@@ -304,39 +305,39 @@ impl Matching {
         Some(waiter.answer.send(Polled::Task(task.clone())).map_err(drop))
     }
 
-    /// Gives a query to the next poll of a queue, or keeps the query until a poll comes. Fails
-    /// when too many queries wait.
-    pub(crate) fn offer_query(
+    /// Gives a direct task to the next poll of a queue, or keeps it until a poll comes. Fails when
+    /// too many wait.
+    pub(crate) fn offer_direct(
         &self,
         queue: &QueueKey,
-        query: QueryTask,
+        task: DirectTask,
     ) -> Result<(), Unavailable> {
         let mut state = self.lock();
         let line = state.lines.get(queue);
-        if line.is_some_and(|line| line.queries.len() >= QUERIES_OF_QUEUE_MAX) {
+        if line.is_some_and(|line| line.direct.len() >= DIRECT_OF_QUEUE_MAX) {
             return Err(Unavailable::Full(
-                QUERIES_OF_QUEUE_MAX,
-                "waiting queries of a task queue",
+                DIRECT_OF_QUEUE_MAX,
+                "waiting queries or Nexus tasks of a task queue",
             ));
         }
-        state.add_query(queue, query);
+        state.add_direct(queue, task);
         Ok(())
     }
 
-    /// Takes back a query whose poll has left. The query was admitted before, so no limit applies.
-    pub(crate) fn return_query(&self, queue: &QueueKey, query: QueryTask) {
-        self.lock().add_query(queue, query);
+    /// Takes back a direct task whose poll has left. It was admitted before, so no limit applies.
+    pub(crate) fn return_direct(&self, queue: &QueueKey, task: DirectTask) {
+        self.lock().add_direct(queue, task);
     }
 
-    /// Removes a waiting query. Returns false when a poll has already taken the query.
-    pub(crate) fn withdraw_query(&self, queue: &QueueKey, id: &str) -> bool {
+    /// Removes a waiting direct task. Returns false when a poll has already taken it.
+    pub(crate) fn withdraw_direct(&self, queue: &QueueKey, id: &str) -> bool {
         let mut state = self.lock();
         let Some(line) = state.lines.get_mut(queue) else {
             return false;
         };
-        let before = line.queries.len();
-        line.queries.retain(|query| query.id != id);
-        line.queries.len() < before
+        let before = line.direct.len();
+        line.direct.retain(|task| task.id() != id);
+        line.direct.len() < before
     }
 
     /// Returns whether a queue was polled within the given time, or has a waiting or held poll.
@@ -390,7 +391,7 @@ impl Matching {
             .collect();
         state.lines.retain(|queue, line| {
             !line.waiting.is_empty()
-                || !line.queries.is_empty()
+                || !line.direct.is_empty()
                 || line.claims > 0
                 || line.rates.is_recent()
                 || line.polled_within(retention)
@@ -507,16 +508,16 @@ impl Matching {
 }
 
 impl State {
-    fn add_query(&mut self, queue: &QueueKey, mut query: QueryTask) {
+    fn add_direct(&mut self, queue: &QueueKey, mut task: DirectTask) {
         let line = self.lines.entry(queue.clone()).or_default();
         while let Some(waiter) = line.waiting.pop_front() {
             self.waiting -= 1;
-            match waiter.answer.send(Polled::Query(query)) {
+            match waiter.answer.send(Polled::Direct(task)) {
                 Ok(()) | Err(Polled::Task(_)) => return,
-                Err(Polled::Query(back)) => query = back,
+                Err(Polled::Direct(back)) => task = back,
             }
         }
-        line.queries.push_back(query);
+        line.direct.push_back(task);
     }
 
     /// See [`Matching::give_back`].
@@ -527,7 +528,7 @@ impl State {
         }
         let line = self.lines.entry(queue.clone()).or_default();
         line.return_share();
-        let waiter = line.give_query(waiter)?;
+        let waiter = line.give_direct(waiter)?;
         let look = !line.known_empty;
         line.waiting.push_front(waiter);
         self.waiting += 1;

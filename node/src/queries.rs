@@ -9,7 +9,7 @@ mod registry;
 
 pub use registry::{QueryAnswer, QueryTask};
 
-use crate::matching::STICKY_GRACE;
+use crate::matching::{DirectTask, STICKY_GRACE};
 use crate::shard::{Shard, Unavailable};
 use registry::{Delivery, PendingQuery, Registry, Ticket};
 use std::collections::BTreeMap;
@@ -209,7 +209,11 @@ async fn query_directly(
     until: Instant,
 ) -> Result<QueryAnswer, QueryError> {
     let offer = |queue: &QueueKey, query| {
-        shard.as_leader(|office| office.matching.offer_query(queue, query))
+        shard.as_leader(|office| {
+            office
+                .matching
+                .offer_direct(queue, DirectTask::Query(query))
+        })
     };
     let queue = |name: &str| QueueKey {
         namespace: run.run.namespace,
@@ -291,7 +295,7 @@ impl Offer<'_> {
     fn withdraw(&self) -> bool {
         let id = self.ticket.id();
         self.shard
-            .as_leader(|office| office.matching.withdraw_query(self.queue, id))
+            .as_leader(|office| office.matching.withdraw_direct(self.queue, id))
             .unwrap_or_default()
     }
 }

@@ -41,6 +41,7 @@ mod watchers;
 mod work_metrics;
 mod worker_polls;
 
+pub use crate::matching::DirectTask;
 pub use apply::Machine;
 pub use embedded::{LeaderLoad, look_twice};
 pub use exchange::Exchange;

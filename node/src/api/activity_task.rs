@@ -71,7 +71,7 @@ pub(crate) async fn poll_activity_task_queue(
             }
             Ok(deliver(answer, Delivered { token: task.token }))
         }
-        Some(Polled::Task(AssignedTask::Workflow(_)) | Polled::Query(_)) | None => {
+        Some(Polled::Task(AssignedTask::Workflow(_)) | Polled::Direct(_)) | None => {
             Ok(Response::new(Default::default()))
         }
     }
@@ -336,7 +336,7 @@ async fn by_token(
             kind: TaskKind::Workflow | TaskKind::Nexus,
             ..
         })
-        | AnyTask::Query(_) => Err(not_found(NOT_PENDING)),
+        | AnyTask::Direct(_) => Err(not_found(NOT_PENDING)),
     }
 }
 

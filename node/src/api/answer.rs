@@ -1,7 +1,7 @@
 //! Builds the answers of polls from the state and an assigned task.
 
 use super::status::convert_fault;
-use super::token::{self, ClusterDigest, HistoryToken, QueryToken};
+use super::token::{self, ClusterDigest, DirectToken, HistoryToken};
 use crate::shard::Shard;
 use bytes::Bytes;
 use std::collections::BTreeMap;
@@ -124,7 +124,7 @@ pub(crate) fn query_task(
     tables: &dyn Tables,
     reference: &RunRef,
     events: Events,
-    query_token: &QueryToken,
+    query_token: &DirectToken,
     query: WorkflowQuery,
 ) -> Result<Option<wire::PollWorkflowTaskQueueResponse>, Status> {
     let Some(run) = run(tables, reference).map_err(|fault| convert_fault(&fault))? else {
@@ -153,7 +153,7 @@ pub(crate) fn query_task(
         })
     });
     Ok(Some(wire::PollWorkflowTaskQueueResponse {
-        task_token: token::query(query_token),
+        task_token: token::direct(query_token),
         workflow_execution: Some(execution(&run)),
         workflow_type: Some(common::WorkflowType {
             name: run.workflow_type.clone(),

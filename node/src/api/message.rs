@@ -3,7 +3,7 @@
 use super::answer::{self, Events};
 use super::call::Call;
 use super::status::{self, convert_fault, convert_refusal, invalid, not_found, workflow_not_ready};
-use super::token::{self, AnyTask, QueryToken};
+use super::token::{self, AnyTask, DirectToken};
 use super::{Api, RequiredState, validate};
 use crate::queries::{self, QueryAnswer, QueryError, QueryTask};
 use crate::shard::Office;
@@ -137,7 +137,7 @@ pub(crate) fn query_task(
     sticky: bool,
 ) -> Result<Response<wire::PollWorkflowTaskQueueResponse>, Status> {
     let events = if sticky { Events::New } else { Events::All };
-    let token = QueryToken {
+    let token = DirectToken {
         namespace: task.run.namespace,
         id: task.id,
     };
@@ -153,7 +153,7 @@ pub(crate) async fn respond_query_task_completed(
     let expired = || not_found("query task not found, or already expired");
     let fence = api.namespace_fence(&request.namespace).await?;
     let token = match token::read_task(&request.task_token, &api.shard.view())? {
-        AnyTask::Query(token) => token,
+        AnyTask::Direct(token) => token,
         AnyTask::Task(_) => return Err(expired()),
     };
     fence.check(token.namespace)?;

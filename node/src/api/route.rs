@@ -161,7 +161,7 @@ impl Reach {
         let token = token.and_then(|token| token::read_any_task(token).ok());
         let number = token.map(|(task, _)| match task {
             AnyTask::Task(task) => Hidden::Number(task.run.namespace),
-            AnyTask::Query(query) => Hidden::Number(query.namespace),
+            AnyTask::Direct(query) => Hidden::Number(query.namespace),
         });
         let id = find(request, &fields.namespace_id).and_then(|id| str::from_utf8(id).ok());
         let mut paths = fields.other_namespaces.iter();
@@ -194,7 +194,7 @@ fn find_all(mut message: &[u8], path: &[u32], found: &mut BTreeSet<String>) -> O
 fn id_of_task(token: &[u8]) -> Option<String> {
     match token::read_any_task(token).ok()? {
         (AnyTask::Task(task), _) => Some(task.run.id),
-        (AnyTask::Query(_), _) => None,
+        (AnyTask::Direct(_), _) => None,
     }
 }
 

@@ -13,7 +13,7 @@ use tonic::Status;
 
 /// The first byte of each token: its kind and version.
 const TASK: u8 = 0x11;
-const QUERY: u8 = 0x21;
+const DIRECT: u8 = 0x21;
 const HISTORY: u8 = 0x31;
 const LIST: u8 = 0x41;
 const NAMESPACES: u8 = 0x51;
@@ -25,12 +25,12 @@ const BYTES_MAX: u64 = 64 * 1024;
 /// The error for a worker that got its task before the cluster was restored from a backup.
 const OTHER_CLUSTER: &str = "the task is of another cluster: this one was restored from a backup";
 
-/// Names a query that was given out without a workflow task.
+/// Names a query without a workflow task, or a Nexus task.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct QueryToken {
+pub(crate) struct DirectToken {
     /// The namespace, which must be the request's.
     pub(crate) namespace: NamespaceNumber,
-    /// The query, as [`crate::queries`] names it.
+    /// The id of the task in the office.
     pub(crate) id: String,
 }
 
@@ -75,8 +75,8 @@ pub(crate) struct ActivityToken {
 pub(crate) enum AnyTask {
     /// A workflow task or an activity task.
     Task(TaskToken),
-    /// A query that was given out without a workflow task.
-    Query(QueryToken),
+    /// A query without a workflow task, or a Nexus task.
+    Direct(DirectToken),
 }
 
 /// Names the cluster of a token by a short digest of the cluster's id. A cluster that was restored
@@ -98,9 +98,9 @@ pub(crate) fn task(token: &TaskToken, cluster: ClusterDigest) -> Bytes {
     encode(TASK, &(cluster, token))
 }
 
-/// Encodes a query token.
-pub(crate) fn query(token: &QueryToken) -> Bytes {
-    encode(QUERY, token)
+/// Encodes the token of a direct task.
+pub(crate) fn direct(token: &DirectToken) -> Bytes {
+    encode(DIRECT, token)
 }
 
 /// Encodes a history page token.
@@ -148,7 +148,7 @@ pub(crate) fn read_task(bytes: &[u8], tables: &dyn Tables) -> Result<AnyTask, St
     }
 }
 
-/// Like [`read_task`], but accepts any cluster. A query's token names none, because it belongs to
+/// Like [`read_task`], but accepts any cluster. A direct task's token names none, because it belongs to
 /// one process.
 pub(crate) fn read_any_task(bytes: &[u8]) -> Result<(AnyTask, Option<ClusterDigest>), Status> {
     if bytes.is_empty() {
@@ -156,7 +156,7 @@ pub(crate) fn read_any_task(bytes: &[u8]) -> Result<(AnyTask, Option<ClusterDige
     }
     decode(TASK, bytes)
         .map(|(cluster, token)| (AnyTask::Task(token), Some(cluster)))
-        .or_else(|| decode(QUERY, bytes).map(|token| (AnyTask::Query(token), None)))
+        .or_else(|| decode(DIRECT, bytes).map(|token| (AnyTask::Direct(token), None)))
         .ok_or_else(|| Status::invalid_argument("Error deserializing task token."))
 }
 
@@ -247,13 +247,13 @@ mod tests {
         let bytes = task(&token, cluster);
         let read = read_any_task(&bytes).unwrap();
         assert_eq!(read, (AnyTask::Task(token), Some(cluster)));
-        let query_token = QueryToken {
+        let query_token = DirectToken {
             namespace: NamespaceNumber(3),
             id: "q".to_owned(),
         };
         assert_eq!(
-            read_any_task(&query(&query_token)).unwrap(),
-            (AnyTask::Query(query_token), None)
+            read_any_task(&direct(&query_token)).unwrap(),
+            (AnyTask::Direct(query_token), None)
         );
         for garbage in [
             &b"garbage"[..],

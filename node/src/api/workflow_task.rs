@@ -8,7 +8,7 @@ use super::scaling;
 use super::status::not_found;
 use super::token::{self, AnyTask};
 use super::{Api, RequiredState, validate};
-use crate::shard::{Class, Poll, Polled};
+use crate::shard::{Class, DirectTask, Poll, Polled};
 use std::collections::BTreeMap;
 use steadfast_engine::effect::AssignedTask;
 use steadfast_engine::id::{QueueKey, TaskKind};
@@ -65,10 +65,9 @@ pub(crate) async fn poll_workflow_task_queue(
                 scaling::decision(&api.shard.view(), &polled, waited, times)?;
             Ok(response)
         }
-        Some(Polled::Query(query)) => message::query_task(api, query, sticky),
-        Some(Polled::Task(AssignedTask::Activity(_))) | None => {
-            Ok(Response::new(Default::default()))
-        }
+        Some(Polled::Direct(DirectTask::Query(query))) => message::query_task(api, query, sticky),
+        Some(Polled::Task(AssignedTask::Activity(_)) | Polled::Direct(DirectTask::Nexus(_)))
+        | None => Ok(Response::new(Default::default())),
     }
 }
 
@@ -195,7 +194,7 @@ async fn workflow_token(
             kind: TaskKind::Activity | TaskKind::Nexus,
             ..
         })
-        | AnyTask::Query(_) => Err(not_found(TASK_NOT_FOUND)),
+        | AnyTask::Direct(_) => Err(not_found(TASK_NOT_FOUND)),
     }
 }
 

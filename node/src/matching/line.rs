@@ -1,9 +1,8 @@
 //! The line of polls that wait on one queue.
 
-use super::SeenPoller;
 use super::limiter::Limiter;
 use super::rates::{Rates, WINDOW};
-use crate::queries::QueryTask;
+use super::{DirectTask, SeenPoller};
 use crate::shard::Polled;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::time::Duration;
@@ -32,8 +31,8 @@ pub(super) struct Waiter {
 #[derive(Debug, Default)]
 pub(super) struct Line {
     pub(super) waiting: VecDeque<Waiter>,
-    /// Queries that wait for a poll.
-    pub(super) queries: VecDeque<QueryTask>,
+    /// Queries or Nexus tasks that wait for a poll.
+    pub(super) direct: VecDeque<DirectTask>,
     /// The number of claims that have not ended.
     pub(super) claims: usize,
     /// The number of tasks queued so far. A scan of the backlog is outdated once this has changed.
@@ -106,13 +105,13 @@ impl Line {
         self.pollers.remove(identity);
     }
 
-    /// Gives a waiting query to a poll. Returns the poll when no query waits.
-    pub(super) fn give_query(&mut self, waiter: Waiter) -> Option<Waiter> {
-        let Some(query) = self.queries.pop_front() else {
+    /// Gives a waiting direct task to a poll. Returns the poll when none waits.
+    pub(super) fn give_direct(&mut self, waiter: Waiter) -> Option<Waiter> {
+        let Some(task) = self.direct.pop_front() else {
             return Some(waiter);
         };
-        if let Err(Polled::Query(query)) = waiter.answer.send(Polled::Query(query)) {
-            self.queries.push_front(query);
+        if let Err(Polled::Direct(task)) = waiter.answer.send(Polled::Direct(task)) {
+            self.direct.push_front(task);
         }
         None
     }

@@ -290,17 +290,19 @@ async fn one_poll_too_many_is_refused_until_another_leaves() {
 #[tokio::test(start_paused = true)]
 async fn a_full_queue_refuses_a_new_query_but_takes_one_back() {
     let matching = Matching::new();
-    let query = |id: &str| QueryTask {
-        run: RunRef::workflow(NamespaceNumber(1), "w".into(), 1),
-        id: id.to_owned(),
-        query: Default::default(),
+    let query = |id: &str| {
+        DirectTask::Query(crate::queries::QueryTask {
+            run: RunRef::workflow(NamespaceNumber(1), "w".into(), 1),
+            id: id.to_owned(),
+            query: Default::default(),
+        })
     };
-    for _ in 0..QUERIES_OF_QUEUE_MAX {
-        matching.offer_query(&queue(), query("old")).unwrap();
+    for _ in 0..DIRECT_OF_QUEUE_MAX {
+        matching.offer_direct(&queue(), query("old")).unwrap();
     }
-    assert!(matching.offer_query(&queue(), query("new")).is_err());
-    matching.return_query(&queue(), query("back"));
-    assert!(matching.withdraw_query(&queue(), "back"));
+    assert!(matching.offer_direct(&queue(), query("new")).is_err());
+    matching.return_direct(&queue(), query("back"));
+    assert!(matching.withdraw_direct(&queue(), "back"));
 }
 
 #[tokio::test(start_paused = true)]

@@ -2,7 +2,7 @@
 
 use super::effect::token;
 use super::{Core, Office, Unavailable};
-use crate::queries::QueryTask;
+use crate::matching::DirectTask;
 use std::time::Duration;
 use steadfast_engine::effect::AssignedTask;
 use steadfast_engine::id::{PollId, QueueKey, WorkerVersion};
@@ -30,8 +30,7 @@ pub struct Poll {
 pub enum Polled {
     /// A claimed task.
     Task(AssignedTask),
-    /// A query that comes without a workflow task.
-    Query(QueryTask),
+    Direct(DirectTask),
 }
 
 /// A registered poll. If its call is dropped, its task or query goes back.
@@ -113,10 +112,10 @@ impl Drop for Registered<'_> {
                 self.core
                     .return_task(token(&task).clone(), "its call was dropped");
             }
-            Ok(Polled::Query(query)) => {
-                // Without an office the query has ended as well.
+            Ok(Polled::Direct(task)) => {
+                // Without an office the task has ended as well.
                 self.core
-                    .as_leader(|office| office.matching.return_query(&self.queue, query));
+                    .as_leader(|office| office.matching.return_direct(&self.queue, task));
             }
             Ok(Polled::Task(_)) | Err(_) => {}
         }

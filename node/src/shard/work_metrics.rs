@@ -25,7 +25,7 @@ impl Core {
             Polled::Task(AssignedTask::Activity(task)) => {
                 between(task.attempt_scheduled_at, task.started_at)
             }
-            Polled::Query(_) => Duration::ZERO,
+            Polled::Direct(_) => Duration::ZERO,
         });
         let number = queue.namespace;
         let name = || name_of(&self.view(), number);

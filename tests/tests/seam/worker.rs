@@ -221,7 +221,7 @@ impl Client {
                 self.activity(&leader, task.token).await
             }
             // A node that stops answers at once, so wait before the next poll.
-            Ok(Some(Polled::Query(_)) | None) => sleep(PAUSE).await,
+            Ok(Some(Polled::Direct(_)) | None) => sleep(PAUSE).await,
             Err(unavailable) => {
                 self.trace.line(|| format!("worker: {unavailable}"));
                 sleep(PAUSE).await;

@@ -243,7 +243,7 @@ pub(super) fn task_token(response: &Response<WholeAnswer>) -> Option<TaskToken> 
     let length = usize::try_from(prost::encoding::decode_varint(&mut rest).ok()?).ok()?;
     match token::read_any_task(rest.get(..length)?) {
         Ok((AnyTask::Task(token), _)) => Some(token),
-        Ok((AnyTask::Query(_), _)) | Err(_) => None,
+        Ok((AnyTask::Direct(_), _)) | Err(_) => None,
     }
 }
 

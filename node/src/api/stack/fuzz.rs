@@ -46,7 +46,7 @@ fn encode_again(input: &[u8]) -> Vec<Bytes> {
         .ok()
         .and_then(|read| match read {
             (AnyTask::Task(task), cluster) => Some(token::task(&task, cluster?)),
-            (AnyTask::Query(query), _) => Some(token::query(&query)),
+            (AnyTask::Direct(query), _) => Some(token::direct(&query)),
         });
     let history = |backward| token::read_history(input, backward).ok().flatten();
     let list = token::read_list(input).ok().flatten();

@@ -1,10 +1,12 @@
 //! A standalone activity, loaded for a change: an activity with an id, a run id and an outcome, but
 //! without a workflow.
 
+mod callbacks;
 mod open;
 
 pub(crate) use open::Opening;
 
+use crate::callback::{self, Callbacks};
 use crate::effect::Effect;
 use crate::execution::activity;
 use crate::id::RunRef;
@@ -162,6 +164,10 @@ impl<'set, 'tables> ActivityExecution<'set, 'tables> {
         self.run.status = status.into();
         self.run.closed_at = Some(now);
         self.run.outcome = Some(outcome.into());
+        if let Some(totals) = &mut activity.added.callbacks {
+            let (set, run) = (&mut *self.set, &self.run.run);
+            Callbacks { set, run, totals }.schedule_at_end()?;
+        }
         let key = keys::activity_key(&self.run.run, ONLY_ACTIVITY);
         let record = Record::Activity(Box::new(activity.clone()));
         self.set.put(key, record);
@@ -235,6 +241,9 @@ impl<'set, 'tables> ActivityExecution<'set, 'tables> {
         let row = keys::visibility_key(reference, started_at, Some(closed_at));
         quarantine::end_by_deletion(self.set, reference, &run.quarantined);
         visibility::delete_row(self.set, row, &run.search_attributes)?;
+        if callback::totals(self.set, reference)?.is_some() {
+            callback::deletion::delete_all(self.set, reference)?;
+        }
         for key in [
             keys::run_key(reference),
             keys::activity_key(reference, ONLY_ACTIVITY),

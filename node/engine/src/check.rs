@@ -3,6 +3,7 @@
 
 mod activity;
 mod batch;
+mod callback;
 mod history;
 mod index;
 mod outbox;

@@ -7,6 +7,7 @@
 pub(crate) mod activity;
 mod batches;
 mod buffer;
+mod callbacks;
 pub(crate) mod child;
 pub(crate) mod external;
 mod outbox;
@@ -84,6 +85,10 @@ pub struct Execution<'set, 'tables> {
     pub(crate) leaves_parent: bool,
     /// A reset ends this run, and the new run reports to the schedule.
     pub(crate) leaves_schedule: bool,
+    /// A reset ends this run, and then decides which of its callbacks are called.
+    pub(crate) leaves_callbacks: bool,
+    /// The next run of the chain has the callbacks that wait for the workflow's end.
+    passes_callbacks_on: bool,
     /// The number of paused activities of each type, once this change has counted them.
     paused_types: Option<std::collections::BTreeMap<String, usize>>,
 }
@@ -115,6 +120,8 @@ impl<'set, 'tables> Execution<'set, 'tables> {
             leaves_children,
             leaves_parent,
             leaves_schedule,
+            leaves_callbacks: false,
+            passes_callbacks_on: false,
             paused_types: None,
         })
     }

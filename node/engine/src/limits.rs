@@ -6,6 +6,7 @@
 //! From [`Rule::ScopedConfig`](crate::rules::Rule::ScopedConfig) on, a key can have a list of values with
 //! constraints. `limits/keys.rs` has the table of all keys.
 
+mod callback;
 mod deployment;
 mod entries;
 mod keys;

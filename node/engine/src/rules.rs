@@ -157,6 +157,8 @@ rules! {
         "Workflows call Nexus operations, and the leader makes outgoing calls.";
     WorkerDeployments 3
         "Worker deployments have versions, which decide which workers get a task.";
+    Callbacks 3
+        "Workflows, updates and standalone activities have completion callbacks. A start can attach links alone.";
 }
 
 impl Meta {

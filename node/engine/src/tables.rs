@@ -8,6 +8,7 @@ mod activity;
 mod activity_run;
 mod api_key;
 mod batch;
+mod callback;
 mod capacity;
 mod child;
 mod closed_queue;
@@ -39,6 +40,7 @@ pub use activity::{Activity, ActivityFields, ActivityState, PauseFields};
 pub use activity_run::{ActivityRun, EndRequest};
 pub use api_key::ApiKey;
 pub use batch::{BatchJob, BatchProgress};
+pub use callback::{Callback, CallbackState, CallbackTotals};
 pub(crate) use capacity::RECORDS_FULL;
 pub use capacity::{KEY_BYTES_MAX, RECORD_BYTES_MAX};
 pub use child::Child;
@@ -79,6 +81,7 @@ pub mod keys {
     pub use super::activity::{activity_by_id_key, activity_key, activity_prefix};
     pub use super::api_key::{api_key_key, api_key_prefix};
     pub use super::batch::batch_progress_key;
+    pub use super::callback::{callback_key, callback_prefix, update_callbacks_key};
     pub use super::child::{child_key, child_prefix};
     pub use super::closed_queue::{closed_queue_key, closed_queue_prefix};
     pub use super::deployment::{
@@ -233,6 +236,10 @@ pub enum Record {
     QueueVersions(BTreeSet<VersionId>),
     /// An entry of the index of open runs that are pinned to a version.
     PinnedRun(RunRef),
+    /// A completion callback, by its number.
+    Callback(Box<Callback>),
+    /// The numbers of the callbacks that wait for an update, by the update's id.
+    UpdateCallbacks(Vec<i64>),
 }
 
 impl Record {
@@ -256,6 +263,8 @@ impl Record {
             | Self::Visibility(_)
             | Self::Update(_)
             | Self::OpenUpdate(_)
+            | Self::Callback(_)
+            | Self::UpdateCallbacks(_)
             | Self::Child(_)
             | Self::External(_)
             | Self::Message(_)

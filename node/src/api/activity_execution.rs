@@ -5,6 +5,7 @@ use super::status::{convert_fault, convert_refusal, convert_unavailable, invalid
 use super::token::{self, ActivityToken};
 use super::{Api, RequiredState, validate};
 use crate::shard::{Class, View};
+use steadfast_engine::callback;
 use steadfast_engine::id::RunRef;
 use steadfast_engine::read::activity::{self, StoredActivityRun};
 use steadfast_engine::{Mutation, Reply};
@@ -21,6 +22,7 @@ pub(crate) async fn start_activity_execution(
     api.namespace(&request.namespace, RequiredState::Registered)
         .await?;
     validate::start_activity(&request, &api.limits_in(&request.namespace)?)?;
+    validate::activity_callbacks(api, &mut request)?;
     if request.request_id.is_empty() {
         request.request_id = api.uuid();
     }
@@ -106,6 +108,10 @@ pub(crate) async fn describe_activity_execution(
     let input = request
         .include_input
         .then(|| attempts.scheduled.input.clone());
+    let callbacks = match attempts.added.callbacks {
+        Some(_) => callback::describe::of_activity(&view, &run.run).map_err(to_status)?,
+        None => Vec::new(),
+    };
     let outcome = request.include_outcome.then(|| activity::outcome(&run));
     Ok(wire::DescribeActivityExecutionResponse {
         run_id: run.run_id.clone(),
@@ -113,7 +119,7 @@ pub(crate) async fn describe_activity_execution(
         input: input.flatten(),
         outcome: outcome.flatten(),
         long_poll_token: token::activity(&token),
-        callbacks: Vec::new(),
+        callbacks,
     })
 }
 

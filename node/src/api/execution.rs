@@ -12,7 +12,7 @@ use steadfast_engine::{Mutation, Reply};
 use steadfast_proto::temporal::workflowservice::v1 as wire;
 use tonic::{Request, Status};
 
-/// A description with more pending activities and children is read on another thread.
+/// A description with more pending activities, children and callbacks is read on another thread.
 const SMALL_DESCRIPTION_MAX: u64 = 32;
 
 pub(crate) async fn start_workflow_execution(
@@ -23,6 +23,7 @@ pub(crate) async fn start_workflow_execution(
     api.namespace(&request.namespace, RequiredState::Registered)
         .await?;
     validate::start(&request, &api.limits_in(&request.namespace)?)?;
+    validate::workflow_callbacks(api, &mut request)?;
     if request.request_id.is_empty() {
         request.request_id = api.uuid();
     }
@@ -228,7 +229,9 @@ pub(crate) async fn describe_workflow_execution(
             .unwrap_or_default(),
         None => String::new(),
     };
-    let is_small = run.pending_activities + run.pending_children <= SMALL_DESCRIPTION_MAX;
+    let callbacks = run.added.callbacks.map_or(0, |totals| totals.count);
+    let is_small =
+        run.pending_activities + run.pending_children + callbacks <= SMALL_DESCRIPTION_MAX;
     let read = move || describe::workflow_execution(&view, &run, parent_namespace_id);
     match is_small {
         true => read().map_err(to_status),

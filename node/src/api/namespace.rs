@@ -221,7 +221,12 @@ fn description(
     config.bad_binaries.get_or_insert_default();
     let mut info = describe::namespace_info(described);
     let meta = namespace::meta(tables).map_err(|fault| convert_fault(&fault))?;
-    info.capabilities = Some(capabilities(&meta));
+    let callbacks = namespace::callback_limits(tables, &described.name)
+        .map_err(|fault| convert_fault(&fault))?;
+    info.capabilities = Some(namespace_wire::namespace_info::Capabilities {
+        workflow_update_callbacks: callbacks.on_updates && meta.follows(Rule::Callbacks),
+        ..capabilities(&meta)
+    });
     info.supports_schedules = meta.follows(Rule::Schedules);
     info.limits = Some(namespace_wire::namespace_info::Limits {
         blob_size_limit_error: i64::try_from(limits.blob_bytes_max).unwrap_or(i64::MAX),

@@ -39,6 +39,7 @@ pub(crate) async fn update_workflow_execution(
         .number;
     let limits = api.limits_in(&request.namespace)?;
     let target = validate::update(&mut request, &limits, || api.uuid())?;
+    validate::update_callbacks(api, &mut request)?;
     let asked = UpdateRequest::of(&request);
     let waiter = api
         .shard

@@ -94,13 +94,14 @@ fn check(
 fn check_start(
     api: &Api,
     namespace: &str,
-    start: &wire::StartWorkflowExecutionRequest,
+    start: &mut wire::StartWorkflowExecutionRequest,
 ) -> Result<(), Status> {
     if start.namespace.is_empty() {
         return Err(namespace_not_found(""));
     }
     same_namespace(namespace, &start.namespace)?;
     validate::start(start, &api.limits_in(namespace)?)?;
+    validate::workflow_callbacks(api, start)?;
     if !start.cron_schedule.is_empty() {
         return Err(invalid("CronSchedule is not allowed."));
     }
@@ -123,6 +124,7 @@ fn check_update(
     }
     namespace.clone_into(&mut update.namespace);
     validate::update(update, &api.limits_in(namespace)?, || api.uuid())?;
+    validate::update_callbacks(api, update)?;
     if !update.first_execution_run_id.is_empty() {
         return Err(invalid("FirstExecutionRunId is not allowed."));
     }

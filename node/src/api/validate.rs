@@ -2,6 +2,7 @@
 
 mod activity;
 mod batch;
+mod callback;
 mod cron;
 mod link;
 mod retry_policy;
@@ -11,6 +12,7 @@ mod update;
 
 pub(crate) use activity::{activity_execution, activity_options, length, reason, start_activity};
 pub(crate) use batch::start_batch_operation;
+pub(crate) use callback::{activity_callbacks, update_callbacks, workflow_callbacks};
 pub(crate) use schedule::{create_schedule, patch_schedule, schedule_id, update_schedule};
 pub(crate) use start::{signal_with_start, start, versioning_override};
 pub(crate) use update::update;

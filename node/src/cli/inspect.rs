@@ -284,6 +284,8 @@ fn record_kind(record: &Record) -> &'static str {
         Record::IndexProgress(_) => "index_progress",
         Record::ExecutionCount(_) => "execution_count",
         Record::Quarantine(_) => "quarantine",
+        Record::Callback(_) => "callback",
+        Record::UpdateCallbacks(_) => "update_callbacks",
         Record::HistoryBatch(_) => "history_batch",
         Record::BufferedEvent(_) => "buffered_event",
         Record::Activity(_) => "activity",

@@ -77,7 +77,12 @@ impl state::Record for StateRecord {
                 1_024 + 128 * version.queues.len() + metadata + compute
             }
             Record::QueueVersions(versions) => 256 * versions.len(),
+            Record::Callback(callback) => {
+                let failure = callback.update_failure.as_ref();
+                1_024 + callback.target.encoded_len() + failure.map_or(0, |it| it.encoded_len())
+            }
             Record::Child(_)
+            | Record::UpdateCallbacks(_)
             | Record::External(_)
             | Record::BatchProgress(_)
             | Record::QueueConfig(_)

@@ -1,12 +1,14 @@
 //! Starts a standalone activity.
 
 use super::{ActivityExecution, ONLY_ACTIVITY};
+use crate::callback::Callbacks;
 use crate::execution::activity::{self, options::GivenTimeouts, table};
 use crate::execution::new_run_id;
 use crate::id::{ExecutionKind, RunRef};
 use crate::proto::Proto;
 use crate::reply::{Fault, Refusal};
 use crate::retry;
+use crate::rules::Rule;
 use crate::search_attribute;
 use crate::tables::{ActivityRun, ActivityState, Namespace, WriteSet};
 use crate::time::Span;
@@ -25,6 +27,7 @@ pub(crate) struct Opening<'request> {
     namespace: crate::id::NamespaceNumber,
     scheduled: ActivityTaskScheduledEventAttributes,
     search_attributes: BTreeMap<String, Proto<Payload>>,
+    has_callbacks: bool,
 }
 
 impl<'request> Opening<'request> {
@@ -54,6 +57,12 @@ impl<'request> Opening<'request> {
             .map_err(invalid)?;
         let search_attributes =
             search_attribute::stored(set, namespace, request.search_attributes.as_ref())?;
+        let has_callbacks =
+            set.follows(Rule::Callbacks) && !request.completion_callbacks.is_empty();
+        if has_callbacks {
+            let limits = set.limits_in(&namespace.name).callbacks;
+            limits.check(None, &request.completion_callbacks, "an activity")?;
+        }
         let queue = request.task_queue.clone().unwrap_or_default();
         let scheduled = ActivityTaskScheduledEventAttributes {
             activity_id: request.activity_id.clone(),
@@ -78,6 +87,7 @@ impl<'request> Opening<'request> {
             namespace: namespace.number,
             scheduled,
             search_attributes,
+            has_callbacks,
         })
     }
 
@@ -118,6 +128,11 @@ impl<'request> Opening<'request> {
         };
         // The time-outs begin after the start delay.
         let mut pending = activity::new_activity(ONLY_ACTIVITY, self.scheduled, execution_at);
+        if self.has_callbacks {
+            let (set, run) = (&mut *execution.set, &execution.run.run);
+            let totals = pending.added.callbacks.get_or_insert_default();
+            Callbacks { set, run, totals }.add(&request.request_id, &request.completion_callbacks);
+        }
         if start_delay.is_zero() {
             execution
                 .set

@@ -25,6 +25,10 @@ pub(super) fn check(
         format!("{}: only a closed activity has an outcome", name())
     });
     let activity = read::activity::attempts(tables, run)?;
+    if run.quarantined.is_empty() {
+        let (totals, may_wait) = (activity.added.callbacks, run.closed_at.is_none());
+        super::callback::check(tables, &run.run, totals, may_wait, report)?;
+    }
     if run.closed_at.is_some() {
         for (at, kind) in expected_due_items(&activity) {
             let is_due = tables.get(&due_key(at, &run.run, &kind))?.is_some();

@@ -63,6 +63,10 @@ pub(super) fn check(tables: &dyn Tables, run: &Run, report: &mut Report) -> Resu
         return Ok(());
     }
     update::check(tables, run, report)?;
+    // A reset terminates a run, and the new run takes its callbacks.
+    let may_wait = run.status == i32::from(WorkflowExecutionStatus::Terminated)
+        || (run.close.as_ref()).is_none_or(|close| !close.new_execution_run_id.is_empty());
+    super::callback::check(tables, &run.run, run.added.callbacks, may_wait, report)?;
     check_workflow_task(run, report);
     let mut activities: Vec<Box<Activity>> = Vec::new();
     for_each(tables, &keys::activity_prefix(&run.run), |_, record| {

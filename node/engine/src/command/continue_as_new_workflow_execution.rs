@@ -46,7 +46,8 @@ pub(super) fn apply(
         failure: attributes.failure.clone(),
         last_completion_result: attributes.last_completion_result.clone(),
     };
-    let started = started_attributes(execution, &attributes, policy, search_attributes.clone());
+    let mut started = started_attributes(execution, &attributes, policy, search_attributes.clone());
+    started.completion_callbacks = execution.pass_callbacks_on()?;
     let next = execution.next_run(started, continuation)?;
     let new_execution_run_id = next.run_id().to_owned();
     completion.next_run = Some(next);

@@ -49,6 +49,7 @@ impl Execution<'_, '_> {
             self.run.first_task_pending = false;
         }
         self.disarm_timers()?;
+        self.schedule_callbacks()?;
         self.run.sticky = None;
         self.run.status = closing.status.into();
         self.run.close = Some(CloseState {

@@ -188,7 +188,11 @@ impl Execution<'_, '_> {
         &mut self,
         continuation: Continuation,
     ) -> Result<NextRun, Fault> {
-        let started = self.started_attributes_of_run()?;
+        let mut started = self.started_attributes_of_run()?;
+        started.completion_callbacks.clear();
+        if continuation.initiator == ContinueAsNewInitiator::Retry {
+            started.completion_callbacks = self.pass_callbacks_on()?;
+        }
         self.next_run(started, continuation)
     }
 

@@ -77,6 +77,7 @@ impl<'set, 'tables> Execution<'set, 'tables> {
         let run = Box::new(new_run(&opening, set.now, keeps_links));
         let mut execution = Self::new(set, run)?;
         execution.is_new = true;
+        execution.add_callbacks(&opening.request_id, &opening.started.completion_callbacks);
         let mut started = NewEvent::from(Attributes::WorkflowExecutionStartedEventAttributes(
             opening.started,
         ));

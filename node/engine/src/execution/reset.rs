@@ -84,6 +84,9 @@ impl<'set, 'tables> Execution<'set, 'tables> {
         execution.restore_timers(pending.timers)?;
         execution.restore_children(&pending.others)?;
         execution.reapply(base, last, &fork.reapply)?;
+        if execution.has_too_many_callbacks() {
+            return Err(reset_too_large());
+        }
         execution.resend_unanswered_requests(pending.others)?;
         Ok(execution)
     }
@@ -144,6 +147,7 @@ impl<'set, 'tables> Execution<'set, 'tables> {
         let mut execution = Self::new(set, run)?;
         execution.is_new = true;
         execution.record_branch_uses();
+        execution.add_callbacks(&opening.request_id, &opening.started.completion_callbacks);
         execution.remember_request(&opening.request_id, EventType::WorkflowExecutionStarted, 1);
         if times.run_expires_at != Timestamp(0) {
             execution.add_due(times.run_expires_at, DueKind::RunTimeout);

@@ -37,6 +37,7 @@ pub(crate) mod table {
 }
 
 mod answer;
+mod callbacks;
 mod reapply;
 
 pub(crate) use answer::AnswerError;
@@ -244,7 +245,7 @@ impl Execution<'_, '_> {
                 let end = UpdateEnd::Rejected(Box::new(failure));
                 let from = open.update.state.name();
                 self.set.record_transition(&table::UNPROCESSED, from);
-                self.drop_update(open.key, &open.update_id, &open.update, end);
+                self.drop_update(open.key, &open.update_id, &open.update, end)?;
             }
         }
         Ok(())
@@ -259,7 +260,7 @@ impl Execution<'_, '_> {
                 let end = UpdateEnd::WorkflowTaskFailed;
                 let from = open.update.state.name();
                 self.set.record_transition(&table::ABORTED, from);
-                self.drop_update(open.key, &open.update_id, &open.update, end);
+                self.drop_update(open.key, &open.update_id, &open.update, end)?;
                 aborted = true;
             }
         }
@@ -282,10 +283,11 @@ impl Execution<'_, '_> {
                     UpdateEnd::WorkflowCompleted
                 };
                 self.set.record_transition(&table::DROPPED, from);
-                self.drop_update(open.key, &open.update_id, &open.update, end);
+                self.drop_update(open.key, &open.update_id, &open.update, end)?;
             } else {
                 self.set.record_transition(&table::FAILED, from);
                 self.set.delete(open.key);
+                self.end_update_callbacks(&open.update_id, None)?;
                 self.run.updates.open -= 1;
                 self.report_update_change(&open.update_id, &open.update, None);
             }
@@ -294,12 +296,32 @@ impl Execution<'_, '_> {
     }
 
     /// Deletes an update and reports its end, because no record of it is left.
-    fn drop_update(&mut self, key: Key, update_id: &str, update: &Update, end: UpdateEnd) {
+    fn drop_update(
+        &mut self,
+        key: Key,
+        update_id: &str,
+        update: &Update,
+        end: UpdateEnd,
+    ) -> Result<(), Fault> {
+        if self.has_callbacks() {
+            let failure = match &end {
+                UpdateEnd::Rejected(failure) => (**failure).clone(),
+                UpdateEnd::WorkflowTaskFailed => server_failure(
+                    UNPROCESSED_UPDATE,
+                    "Workflow Update was aborted because its workflow task failed.",
+                ),
+                UpdateEnd::WorkflowCompleted | UpdateEnd::WorkflowContinuing => {
+                    closed_update_failure()
+                }
+            };
+            self.end_update_callbacks(update_id, Some(&failure))?;
+        }
         self.set.delete(key);
         self.set.delete(keys::update_key(&self.run.run, update_id));
         self.run.updates.open -= 1;
         self.subtract_request_bytes(update);
         self.report_update_change(update_id, update, Some(end));
+        Ok(())
     }
 
     fn subtract_request_bytes(&mut self, update: &Update) {

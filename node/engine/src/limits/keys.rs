@@ -1,6 +1,7 @@
 //! The table of all keys that this program uses: how far each can be constrained, and which values it
 //! accepts. The scopes are Temporal's.
 
+use super::callback::CallbackKey;
 use super::deployment::DeploymentKey;
 use super::older::{check_new_value, set_limit};
 use super::resolved::NamespaceLimits;
@@ -31,6 +32,7 @@ pub(super) enum Kind {
     ReuseInterval,
     BacklogAge,
     RetentionMin,
+    Callback(CallbackKey),
     ActivityRetry,
     WorkflowRetry,
     AttributeCount,
@@ -100,6 +102,12 @@ keys! {
     Namespace Deployment "matching.wv.VersionDrainageStatusRefreshInterval" => DeploymentKey::DrainageInterval;
     Namespace Deployment "matching.PollerHistoryTTL" => DeploymentKey::PollerRetention;
     Namespace Plain "worker.batcherRPS";
+    Namespace Callback "callback.maxPerExecution" => CallbackKey::Count;
+    Namespace Callback "system.maxCallbacksPerUpdateID" => CallbackKey::PerUpdate;
+    Namespace Callback "frontend.callbackURLMaxLength" => CallbackKey::UrlBytes;
+    Namespace Callback "frontend.callbackHeaderMaxLength" => CallbackKey::HeaderBytes;
+    Namespace Callback "history.enableUpdateCallbacks" => CallbackKey::OnUpdates;
+    Namespace Callback "activity.enableCallbacks" => CallbackKey::OnActivities;
     Namespace AttributeCount "frontend.searchAttributesNumberOfKeysLimit";
     Namespace AttributeBytes "frontend.searchAttributesSizeOfValueLimit";
     Namespace AllAttributesBytes "frontend.searchAttributesTotalSizeLimit";
@@ -155,6 +163,7 @@ impl UsedKey {
             Kind::ReuseInterval => limits.plain.workflow_id_reuse_interval = value::span(value)?,
             Kind::BacklogAge => limits.plain.backlog_negligible_age = value::span(value)?,
             Kind::RetentionMin => limits.retention_min = value::span(value)?,
+            Kind::Callback(key) => key.set(&mut limits.callbacks, value)?,
             Kind::ActivityRetry => limits.activity_retry = value::retry_defaults(value)?,
             Kind::WorkflowRetry => limits.workflow_retry = value::retry_defaults(value)?,
             Kind::Addresses => value::check_addresses(value)?,

@@ -6,6 +6,7 @@ use super::entries::{self, Entries};
 use super::keys::{Kind, UsedKey};
 use super::value;
 use crate::budget::MUTATION_STEPS;
+use crate::callback::CallbackLimits;
 use crate::deployment::DeploymentSettings;
 use crate::namespace::RETENTION_MIN;
 use crate::retry::RetryDefaults;
@@ -22,6 +23,7 @@ use std::sync::Arc;
 pub(crate) struct NamespaceLimits {
     /// The limits that all engine versions have.
     pub(crate) plain: Limits,
+    pub(crate) callbacks: CallbackLimits,
     pub(crate) activity_retry: RetryDefaults,
     pub(crate) workflow_retry: RetryDefaults,
     pub(crate) search_attributes: SearchAttributeLimits,
@@ -34,6 +36,7 @@ impl Default for NamespaceLimits {
     fn default() -> Self {
         Self {
             plain: Limits::default(),
+            callbacks: CallbackLimits::default(),
             activity_retry: RetryDefaults::default(),
             workflow_retry: RetryDefaults::default(),
             search_attributes: SearchAttributeLimits::default(),

@@ -2,6 +2,7 @@
 
 use super::handler::{Handler, Source};
 use crate::activity_execution::ActivityExecution;
+use crate::callback;
 use crate::reply::{Reply, Stop};
 use crate::tables::WriteSet;
 use steadfast_proto::temporal::workflowservice::v1::DeleteActivityExecutionRequest;
@@ -16,16 +17,16 @@ impl Handler for DeleteActivityExecution<'_> {
         let (namespace, run_id) = (&request.namespace, &request.run_id);
         let mut execution =
             ActivityExecution::find_any(set, namespace, &request.activity_id, run_id)?;
+        let run = execution.run.run.clone();
         if execution.is_open() {
             execution.terminate("deleted", "")?;
-            let run = execution.run.run.clone();
             execution.finish()?;
-            let Some(ended) = ActivityExecution::load(set, &run)? else {
-                return Ok(Reply::Done);
-            };
-            execution = ended;
         }
-        execution.delete()?;
+        if !callback::deletion::delay(set, &run)?
+            && let Some(ended) = ActivityExecution::load(set, &run)?
+        {
+            ended.delete()?;
+        }
         Ok(Reply::Done)
     }
 }

@@ -3,6 +3,7 @@
 //! until no record is left.
 
 use super::handler::{Handler, Source};
+use crate::callback;
 use crate::effect::Effect;
 use crate::execution::Execution;
 use crate::id::RunRef;
@@ -27,6 +28,9 @@ impl Handler for DeleteWorkflowExecution<'_> {
         let run = execution.run.run.clone();
         if execution.is_open() {
             execution.terminate_for_deletion("deleted")?;
+        }
+        if callback::deletion::delay(set, &run)? {
+            return Ok(Reply::Deleting { more: false });
         }
         let more = delete_first_slice(set, &run)?;
         if more {
@@ -73,6 +77,9 @@ fn delete_run(set: &mut WriteSet<'_>, run: &RunRef) -> Result<bool, Fault> {
         quarantine::end_by_deletion(set, run, &record.quarantined);
         delete_visibility_row(set, &record)?;
         set.delete(keys::run_key(run));
+        if record.added.callbacks.is_some() {
+            callback::deletion::delete_all(set, run)?;
+        }
         release_branches(set, &record)?;
     }
     delete_slice(set, run)

@@ -6,7 +6,7 @@ use super::id_policy::{Decision, Policies, decide};
 use super::new_run::{NewRun, open_new_run};
 use super::start_workflow_execution::started_reply;
 use super::target;
-use super::update_workflow_execution::{admit, update_id, update_reply};
+use super::update_workflow_execution::{Admission, admit, update_id, update_reply};
 use crate::execution::{Execution, namespace_of};
 use crate::id::{QueueKey, RunRef};
 use crate::reply::{Fault, Refusal, Reply, Stop};
@@ -114,12 +114,9 @@ fn update_existing(
     if !is_repeated && !joins {
         return Ok(None);
     }
-    let admitted = admit_with_start(&mut execution, start, update)?;
+    let admission = admit_with_start(&mut execution, start, update)?;
     let reply = reply(&execution, started, update)?;
-    if admitted {
-        execution.schedule_speculative_task()?;
-        execution.finish()?;
-    }
+    admission.finish(execution)?;
     Ok(Some(reply))
 }
 
@@ -128,17 +125,17 @@ fn admit_with_start(
     execution: &mut Execution<'_, '_>,
     start: &StartWorkflowExecutionRequest,
     update: &UpdateWorkflowExecutionRequest,
-) -> Result<bool, Stop> {
-    let admitted = wrap_update_stop(admit(execution, update))?;
+) -> Result<Admission, Stop> {
+    let admission = wrap_update_stop(admit(execution, update))?;
     let id = update.request.as_ref().map_or("", update_id);
-    if admitted
+    if admission == Admission::New
         && execution.set.follows(Rule::RepeatedRequests)
         && let Some(mut record) = execution.update(id)?
     {
         record.request_id.clone_from(&start.request_id);
         execution.put_update(id, record);
     }
-    Ok(admitted)
+    Ok(admission)
 }
 
 fn load<'set, 'tables>(

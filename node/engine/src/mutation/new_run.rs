@@ -5,6 +5,7 @@ use crate::execution::{Execution, Opening, child, new_run_id, start_timeouts};
 use crate::id::RunRef;
 use crate::reply::{Fault, Refusal, Stop};
 use crate::retry;
+use crate::rules::Rule;
 use crate::search_attribute;
 use crate::tables::{Limits, Namespace, ParentRef, ScheduleRef, StartChild, WriteSet};
 use crate::time::Span;
@@ -50,7 +51,14 @@ impl NewRun {
         namespace: &Namespace,
         request: &StartWorkflowExecutionRequest,
     ) -> Result<Self, Stop> {
+        let mut completion_callbacks = Vec::new();
+        if set.follows(Rule::Callbacks) {
+            let limits = set.limits_in(&namespace.name).callbacks;
+            limits.check(None, &request.completion_callbacks, "a workflow")?;
+            completion_callbacks.clone_from(&request.completion_callbacks);
+        }
         let started = WorkflowExecutionStartedEventAttributes {
+            completion_callbacks,
             workflow_type: request.workflow_type.clone(),
             task_queue: request.task_queue.clone(),
             input: request.input.clone(),

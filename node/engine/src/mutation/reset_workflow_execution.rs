@@ -55,6 +55,7 @@ impl Handler for ResetWorkflowExecution<'_> {
         let (parent, schedule) = (base.parent.clone(), base.added.schedule.clone());
         let first_run_id = base.first_execution_run_id.clone();
         let (base, current) = (base.run.clone(), current.run.clone());
+        let mut leaves_callbacks = false;
         for run in [&base, &current] {
             let Some(mut execution) = Execution::load(set, run)? else {
                 continue;
@@ -66,6 +67,8 @@ impl Handler for ResetWorkflowExecution<'_> {
                 // The new run reports the end of the base's chain only.
                 execution.leaves_schedule = execution.run.added.schedule == schedule
                     && execution.run.first_execution_run_id == first_run_id;
+                leaves_callbacks = execution.has_callbacks();
+                execution.leaves_callbacks = true;
                 terminate_run(execution, &request.reason)?;
             }
         }
@@ -82,8 +85,12 @@ impl Handler for ResetWorkflowExecution<'_> {
         let mut execution = Execution::fork(set, &fork)?;
         execution.schedule_workflow_task()?;
         let run_id = execution.run.run_id.clone();
+        let new_run = execution.run.run.clone();
         let set = execution.finish_into_set()?;
         note_reset(set, base, &run_id);
+        if leaves_callbacks && let Some(ended) = Execution::load(set, &current)? {
+            ended.schedule_callbacks_left_by_reset(&new_run)?;
+        }
         Ok(Reply::Reset { run_id })
     }
 

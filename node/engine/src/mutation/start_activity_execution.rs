@@ -2,12 +2,13 @@
 
 use super::handler::{Handler, Source};
 use super::id_policy::require_registered;
-use crate::activity_execution::Opening;
+use crate::activity_execution::{ActivityExecution, Opening};
 use crate::execution::namespace_of;
 use crate::id::{QueueKey, TaskKind};
 use crate::read::activity::newest_activity_run;
 use crate::read::namespace;
 use crate::reply::{Fault, Refusal, Reply, Stop};
+use crate::rules::Rule;
 use crate::tables::{ActivityRun, Tables, WriteSet};
 use steadfast_proto::temporal::enums::v1::{
     ActivityExecutionStatus, ActivityIdConflictPolicy as Conflict, ActivityIdReusePolicy as Reuse,
@@ -28,6 +29,7 @@ impl Handler for StartActivityExecution<'_> {
         if let Some(run) = newest
             && uses_existing(&run, request)?
         {
+            attach(set, &run, request)?;
             return Ok(Reply::ActivityStarted {
                 run_id: run.run_id.clone(),
                 started: false,
@@ -47,6 +49,28 @@ impl Handler for StartActivityExecution<'_> {
         });
         Ok(queue.into_iter().collect())
     }
+}
+
+/// Attaches the callbacks and links of a start to the running activity, if the start asks for that.
+fn attach(
+    set: &mut WriteSet<'_>,
+    run: &ActivityRun,
+    request: &StartActivityExecutionRequest,
+) -> Result<(), Stop> {
+    if let Some(options) = request.on_conflict_options
+        && set.follows(Rule::Callbacks)
+        && run.start_request_id != request.request_id
+        && let Some(mut execution) = ActivityExecution::load(set, &run.run)?
+    {
+        execution.check_quarantine()?;
+        let has_new_callbacks = options.attach_completion_callbacks
+            && execution.attach_callbacks(&request.request_id, &request.completion_callbacks)?;
+        let has_new_links = options.attach_links && execution.attach_links(&request.links)?;
+        if has_new_callbacks || has_new_links {
+            execution.finish()?;
+        }
+    }
+    Ok(())
 }
 
 /// Returns whether the reply names the existing run, instead of a new one.

@@ -9,6 +9,7 @@ use crate::event::{Attributes, NewEvent};
 use crate::execution::{Execution, namespace_of};
 use crate::id::QueueKey;
 use crate::reply::{Fault, Refusal, Reply, Stop};
+use crate::rules::Rule;
 use crate::tables::{Namespace, Tables, WriteSet};
 use steadfast_proto::temporal::enums::v1::EventType;
 use steadfast_proto::temporal::history::v1::WorkflowExecutionOptionsUpdatedEventAttributes;
@@ -26,7 +27,7 @@ impl Handler for StartWorkflowExecution<'_> {
         let Self(request) = *self;
         let namespace = namespace_of(set, &request.namespace)?;
         super::id_policy::require_registered(&namespace)?;
-        if !request.completion_callbacks.is_empty() {
+        if !request.completion_callbacks.is_empty() && !set.follows(Rule::Callbacks) {
             let text = "completion callbacks are not implemented yet".to_owned();
             return Err(Refusal::Unimplemented(text).into());
         }
@@ -134,28 +135,39 @@ fn attached_reply(
     reply
 }
 
-/// Replies with the existing run. If the request asks for that, its id and links are attached to
-/// the run, once.
+/// Replies with the existing run. If the request asks for that, its id, callbacks and links are
+/// attached to the run, once.
 fn use_existing(
     mut execution: Execution<'_, '_>,
     namespace: &Namespace,
     request: &StartWorkflowExecutionRequest,
 ) -> Result<Reply, Stop> {
     let event_type = EventType::WorkflowExecutionOptionsUpdated;
+    let attaches_without_id = execution.set.follows(Rule::Callbacks);
     let Some(options) = request
         .on_conflict_options
-        .filter(|options| options.attach_request_id)
+        .filter(|options| options.attach_request_id || attaches_without_id)
     else {
         return Ok(started_reply(&execution, namespace, false, None));
     };
-    let reply = attached_reply(&execution, namespace, request);
-    if execution.has_request(&request.request_id, event_type)? {
-        return Ok(reply);
+    let mut attributes = WorkflowExecutionOptionsUpdatedEventAttributes::default();
+    let (mut reply, mut request_id) = (started_reply(&execution, namespace, false, None), "");
+    if options.attach_request_id {
+        (reply, request_id) = (
+            attached_reply(&execution, namespace, request),
+            &request.request_id,
+        );
+        if execution.has_request(request_id, event_type)? {
+            return Ok(reply);
+        }
+        request_id.clone_into(&mut attributes.attached_request_id);
     }
-    let attributes = WorkflowExecutionOptionsUpdatedEventAttributes {
-        attached_request_id: request.request_id.clone(),
-        ..WorkflowExecutionOptionsUpdatedEventAttributes::default()
-    };
+    if options.attach_completion_callbacks {
+        let targets = &request.completion_callbacks;
+        execution.check_callbacks(targets)?;
+        execution.add_callbacks(request_id, targets);
+        attributes.attached_completion_callbacks.clone_from(targets);
+    }
     let mut event = NewEvent::from(Attributes::WorkflowExecutionOptionsUpdatedEventAttributes(
         attributes,
     ));
@@ -164,7 +176,7 @@ fn use_existing(
         event.links.clone_from(&request.links);
     }
     let event_id = execution.add_or_buffer(event)?;
-    execution.remember_request(&request.request_id, event_type, event_id.unwrap_or(0));
+    execution.remember_request(request_id, event_type, event_id.unwrap_or(0));
     execution.finish()?;
     Ok(reply)
 }

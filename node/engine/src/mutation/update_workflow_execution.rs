@@ -30,12 +30,9 @@ impl Handler for UpdateWorkflowExecution<'_> {
         if !first.is_empty() && *first != execution.run.first_execution_run_id {
             return Err(Refusal::NotFound("workflow execution not found".to_owned()).into());
         }
-        let admitted = admit(&mut execution, request)?;
+        let admission = admit(&mut execution, request)?;
         let reply = update_reply(&execution, request)?;
-        if admitted {
-            execution.schedule_speculative_task()?;
-            execution.finish()?;
-        }
+        admission.finish(execution)?;
         Ok(reply)
     }
 
@@ -59,8 +56,28 @@ pub(super) fn update_reply(
     })
 }
 
-/// Admits the update of a request to a run. Returns false if the run has the update already. The
-/// caller schedules a workflow task if there is none.
+/// What a request for an update has changed.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Admission {
+    New,
+    /// The run has the update already, and takes the callbacks of the request.
+    Attached,
+    Known,
+}
+
+impl Admission {
+    /// Writes an existing run back, with a workflow task for a new update.
+    pub(super) fn finish(self, mut execution: Execution<'_, '_>) -> Result<(), Fault> {
+        match self {
+            Self::New => execution.schedule_speculative_task()?,
+            Self::Attached => {}
+            Self::Known => return Ok(()),
+        }
+        execution.finish()
+    }
+}
+
+/// Admits the update of a request to a run. The caller schedules a workflow task if there is none.
 ///
 /// # Errors
 /// Refused if the run is closed, is about to close, has a failing workflow task, or has too many
@@ -68,11 +85,14 @@ pub(super) fn update_reply(
 pub(super) fn admit(
     execution: &mut Execution<'_, '_>,
     request: &UpdateWorkflowExecutionRequest,
-) -> Result<bool, Stop> {
+) -> Result<Admission, Stop> {
     let update = request.request.clone().unwrap_or_default();
     let update_id = update_id(&update).to_owned();
     if execution.update(&update_id)?.is_some() {
-        return Ok(false);
+        return Ok(match execution.attach_to_update(&update_id, &update)? {
+            true => Admission::Attached,
+            false => Admission::Known,
+        });
     }
     execution.check_open()?;
     if execution.run.workflow_task_attempt >= FAILING_ATTEMPT {
@@ -88,8 +108,11 @@ pub(super) fn admit(
         .set
         .record_transition(&updates::table::ADMITTED, ABSENT);
     execution.admit_update(&update_id, update);
+    if let Some(update) = &request.request {
+        execution.attach_to_update(&update_id, update)?;
+    }
     execution.leave_no_trace();
-    Ok(true)
+    Ok(Admission::New)
 }
 
 /// Returns the id of an update, which the shell has filled in.

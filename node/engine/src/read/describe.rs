@@ -50,6 +50,10 @@ pub fn workflow_execution(
 ) -> Result<wire::DescribeWorkflowExecutionResponse, Fault> {
     let pending_activities = pending_activities(tables, run)?;
     let pending_children = pending_children(tables, run)?;
+    let callbacks = match run.added.callbacks {
+        Some(_) => crate::callback::describe::of_workflow(tables, &run.run)?,
+        None => Vec::new(),
+    };
     let mut info = execution_info(run);
     info.auto_reset_points = Some(crate::execution::reset_points(run));
     info.priority = run.priority.as_ref().map(|priority| priority.0.clone());
@@ -69,6 +73,7 @@ pub fn workflow_execution(
         workflow_execution_info: Some(info),
         pending_activities,
         pending_children,
+        callbacks,
         pending_workflow_task: pending_workflow_task(run),
         workflow_extended_info: Some(extended_info(run, request_id_infos(tables, run)?)),
         ..Default::default()

@@ -1,5 +1,6 @@
 //! Namespaces, by name, by id and in pages; the dynamic configuration.
 
+use crate::callback::CallbackLimits;
 use crate::id::NamespaceNumber;
 use crate::limits::Scope;
 use crate::reply::Fault;
@@ -166,6 +167,13 @@ pub fn limits_in(tables: &dyn Tables, namespace: &str) -> Result<Limits, Fault> 
             Some(own) if meta(tables)?.follows(Rule::ScopedConfig) => Ok(own.plain.clone()),
             Some(_) | None => Ok(config.limits.clone()),
         }
+    })
+}
+
+/// Returns the limits and switches of callbacks in the namespace with this name.
+pub fn callback_limits(tables: &dyn Tables, namespace: &str) -> Result<CallbackLimits, Fault> {
+    with_config(tables, |config| {
+        Ok(config.resolved().limits_in(namespace).callbacks)
     })
 }
 

@@ -118,6 +118,9 @@ pub struct ActivityFields {
     /// The options before the first change by an operator.
     #[prost(message, optional, tag = "7")]
     pub original_options: Option<ActivityOptions>,
+    /// Set if a standalone activity has callbacks.
+    #[prost(message, optional, tag = "55")]
+    pub callbacks: Option<super::CallbackTotals>,
     /// The newest calls for a standalone activity; see [`CallHash`](super::CallHash).
     #[prost(fixed64, repeated, tag = "8")]
     pub calls: Vec<u64>,

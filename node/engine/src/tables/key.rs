@@ -26,6 +26,8 @@ pub(crate) mod run_family {
     pub(crate) const HISTORY: u8 = 11;
     pub(crate) const SCHEDULE_PROGRESS: u8 = 12;
     pub(crate) const BATCH_PROGRESS: u8 = 13;
+    pub(crate) const CALLBACK: u8 = 20;
+    pub(crate) const UPDATE_CALLBACKS: u8 = 21;
 }
 
 /// Key families of the indexes.

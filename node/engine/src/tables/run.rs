@@ -159,6 +159,9 @@ pub struct RunFields {
     /// The newest calls of operators for activities; see [`CallHash`](super::CallHash).
     #[prost(fixed64, repeated, tag = "10")]
     pub activity_calls: Vec<u64>,
+    /// Set if the run has had a callback.
+    #[prost(message, optional, tag = "55")]
+    pub callbacks: Option<super::CallbackTotals>,
     /// Category and cause of the last of the failed workflow tasks that has an event.
     #[prost(string, repeated, tag = "11")]
     pub problem: Vec<String>,

@@ -70,9 +70,19 @@ pub(crate) fn start_activity(
     }
     user_metadata(request.user_metadata.as_ref())?;
     links(&request.links)?;
-    if !request.completion_callbacks.is_empty() {
-        let text = "completion callbacks are not enabled for this namespace";
-        return Err(invalid(text));
+    let options = request.on_conflict_options.unwrap_or_default();
+    if options.attach_completion_callbacks && !options.attach_request_id {
+        return Err(invalid(
+            "on_conflict_options: attach_completion_callbacks requires attach_request_id to be set",
+        ));
+    }
+    if options.attach_request_id
+        && request.completion_callbacks.is_empty()
+        && request.links.is_empty()
+    {
+        return Err(invalid(
+            "on_conflict_options: attach_request_id requires at least one completion callback or link",
+        ));
     }
     Ok(())
 }

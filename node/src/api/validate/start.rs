@@ -78,11 +78,6 @@ pub(crate) fn start(
             "attaching request ID is required for attaching completion callbacks",
         ));
     }
-    if !request.completion_callbacks.is_empty() {
-        return Err(Status::unimplemented(
-            "completion callbacks are not implemented",
-        ));
-    }
     time_skipping(request.time_skipping_config.as_ref())
 }
 

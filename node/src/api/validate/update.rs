@@ -39,11 +39,6 @@ pub(crate) fn update(
             "UpdateWorkflowExecution issued asynchronously and waiting on update admitted is not supported.",
         ));
     }
-    if !update.completion_callbacks.is_empty() {
-        return Err(Status::unimplemented(
-            "completion callbacks of updates are not implemented",
-        ));
-    }
     id_length(&update.request_id, "RequestId", limits)?;
     links(&update.links)?;
     if update_id.is_empty() {

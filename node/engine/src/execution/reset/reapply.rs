@@ -175,6 +175,10 @@ impl Execution<'_, '_> {
                 self.run.signal_count += 1;
             }
             Some(Attributes::WorkflowExecutionOptionsUpdatedEventAttributes(updated)) => {
+                if !self.needs_again(&updated)? {
+                    return Ok(());
+                }
+                self.restore_callbacks(&updated)?;
                 let (event_type, request_id) = (
                     EventType::WorkflowExecutionOptionsUpdated,
                     updated.attached_request_id.clone(),

@@ -177,6 +177,7 @@ impl Execution<'_, '_> {
             Attributes::WorkflowExecutionOptionsUpdatedEventAttributes(updated) => {
                 let event_type = EventType::WorkflowExecutionOptionsUpdated;
                 replay_options(&mut self.run, &updated);
+                self.restore_callbacks(&updated)?;
                 pending.note_request(updated.attached_request_id, event_type, id);
             }
             Attributes::UpsertWorkflowSearchAttributesEventAttributes(upserted) => {
@@ -191,7 +192,7 @@ impl Execution<'_, '_> {
                 upsert(&mut self.run.memo, fields);
             }
             Attributes::WorkflowExecutionUpdateAdmittedEventAttributes(admitted) => {
-                self.replay_update_admitted(admitted);
+                self.replay_update_admitted(admitted)?;
             }
             Attributes::WorkflowExecutionUpdateAcceptedEventAttributes(accepted) => {
                 self.replay_update_accepted(id, accepted)?;

@@ -6,6 +6,7 @@ use crate::effect::UpdateEnd;
 use crate::event::{Attributes, NewEvent};
 use crate::proto::Proto;
 use crate::reply::{Fault, Refusal};
+use crate::rules::Rule;
 use crate::tables::{UpdateState, keys};
 use crate::transition::ABSENT;
 use steadfast_proto::temporal::enums::v1::EventType;
@@ -68,10 +69,17 @@ impl Execution<'_, '_> {
             .record_transition(&table::ACCEPTED, update.state.name());
         self.subtract_request_bytes(&update);
         let request = update.request.take().map(|request| request.0);
-        let links = request
+        let mut links = request
             .as_ref()
             .map(|request| request.links.clone())
             .unwrap_or_default();
+        let request_id = request.as_ref().map(|request| request.request_id.clone());
+        if self.set.follows(Rule::Callbacks) {
+            let callbacks = request.iter().flat_map(|it| &it.completion_callbacks);
+            let more = callbacks.flat_map(|callback| &callback.links);
+            let more: Vec<_> = more.filter(|link| !links.contains(link)).cloned().collect();
+            links.extend(more);
+        }
         let attributes = WorkflowExecutionUpdateAcceptedEventAttributes {
             protocol_instance_id: update_id.to_owned(),
             accepted_request_message_id: request_message_id(update_id),
@@ -82,6 +90,7 @@ impl Execution<'_, '_> {
         let event_id = self.add_event(NewEvent::from(event).with_links(links));
         let event_type = EventType::WorkflowExecutionUpdateAccepted;
         self.remember_request(&update.request_id, event_type, event_id);
+        self.confirm_update_callbacks(update_id, request_id.as_deref())?;
         update.state = UpdateState::Accepted { event_id };
         table::ACCEPTED.assert_enters(update.state.name());
         self.report_update_change(update_id, &update, None);
@@ -108,7 +117,7 @@ impl Execution<'_, '_> {
         let failure: Failure = rejection.failure.unwrap_or_default();
         let end = UpdateEnd::Rejected(Box::new(Proto::detached(&failure).0));
         let key = keys::open_update_key(&self.run.run, update.sequence);
-        self.drop_update(key, update_id, &update, end);
+        self.drop_update(key, update_id, &update, end)?;
         Ok(())
     }
 
@@ -150,6 +159,7 @@ impl Execution<'_, '_> {
             .delete(keys::open_update_key(&self.run.run, update.sequence));
         self.run.updates.open -= 1;
         self.run.updates.completed += 1;
+        self.end_update_callbacks(update_id, None)?;
         self.report_update_change(update_id, &update, None);
         self.put_update(update_id, update);
         Ok(())

@@ -55,11 +55,16 @@ impl Execution<'_, '_> {
     pub(in crate::execution) fn replay_update_admitted(
         &mut self,
         admitted: WorkflowExecutionUpdateAdmittedEventAttributes,
-    ) {
+    ) -> Result<(), Fault> {
         let request = admitted.request.unwrap_or_default();
         let update_id = request.meta.unwrap_or_default().update_id;
         self.set.record_transition(&table::RESTORED, ABSENT);
-        self.add_update(&update_id, None, request.request_id);
+        self.add_update(&update_id, None, request.request_id.clone());
+        self.restore_update_callbacks(
+            &update_id,
+            &request.request_id,
+            &request.completion_callbacks,
+        )
     }
 
     /// Applies an accepted event from the shared history of a reset.
@@ -74,6 +79,8 @@ impl Execution<'_, '_> {
         let from = known.as_ref().map_or(ABSENT, |known| known.state.name());
         self.set.record_transition(&table::RESTORED_ACCEPTED, from);
         if let Some(request) = request {
+            let targets = &request.completion_callbacks;
+            self.restore_update_callbacks(&update_id, &request.request_id, targets)?;
             match &mut known {
                 // An earlier reset admitted the update, the worker gave no answer, and the caller sent
                 // it again: it is the same update.
@@ -117,7 +124,7 @@ impl Execution<'_, '_> {
         self.run.updates.open -= 1;
         self.run.updates.completed += 1;
         self.put_update(&update_id, update);
-        Ok(())
+        self.end_update_callbacks(&update_id, None)
     }
 
     /// Takes over an update of the base run. An admitted event carries the update to the worker, so no
@@ -128,6 +135,7 @@ impl Execution<'_, '_> {
             return Ok(false);
         }
         let request_id = request.request_id.clone();
+        self.restore_update_callbacks(&update_id, &request_id, &request.completion_callbacks)?;
         let attributes = WorkflowExecutionUpdateAdmittedEventAttributes {
             request: Some(request),
             origin: UpdateAdmittedEventOrigin::Reapply.into(),

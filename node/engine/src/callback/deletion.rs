@@ -1,0 +1,57 @@
+//! Callbacks of a run that is deleted.
+
+use super::{Callbacks, all, call_of, change, totals};
+use crate::id::RunRef;
+use crate::owner::AnyOwner;
+use crate::reply::Fault;
+use crate::tables::{CallbackState, DueKind, WriteSet, keys};
+use crate::time::Span;
+use crate::{outgoing, quarantine};
+
+/// Limits how long a deletion waits for first attempts.
+const DELAY_MAX: Span = Span::seconds(60);
+
+/// Lets the deletion of a closed run wait until each callback has had one attempt. Otherwise a
+/// caller would never learn that the execution for which it waits was deleted. Returns whether the
+/// deletion waits.
+pub(crate) fn delay(set: &mut WriteSet<'_>, run: &RunRef) -> Result<bool, Fault> {
+    if quarantine::contains(set, run)? || totals(set, run)?.is_none_or(|it| it.untried == 0) {
+        return Ok(false);
+    }
+    if let Some(owner) = AnyOwner::load(set, run)? {
+        change(owner, |callbacks| callbacks.delay_deletion())?;
+    }
+    Ok(true)
+}
+
+impl Callbacks<'_, '_> {
+    fn delay_deletion(&mut self) {
+        if !std::mem::replace(&mut self.totals.delays_deletion, true) {
+            self.delete_run_after(DELAY_MAX);
+        }
+    }
+
+    pub(super) fn note_first_attempt(&mut self) {
+        self.totals.untried -= 1;
+        if self.totals.untried == 0 && self.totals.delays_deletion {
+            self.delete_run_after(Span::ZERO);
+        }
+    }
+
+    fn delete_run_after(&mut self, delay: Span) {
+        let at = self.set.now.after(delay);
+        self.set.add_due(at, self.run.clone(), DueKind::Retention);
+    }
+}
+
+/// Deletes the callbacks of a run, and withdraws their calls. The item of a back-off is dropped when
+/// it comes due.
+pub(crate) fn delete_all(set: &mut WriteSet<'_>, run: &RunRef) -> Result<(), Fault> {
+    for callback in all(set, run)? {
+        if callback.state == CallbackState::Scheduled {
+            outgoing::withdraw(set, &call_of(run, callback.number), callback.url());
+        }
+        set.delete(keys::callback_key(run, callback.number));
+    }
+    Ok(())
+}

@@ -8,7 +8,9 @@ pub mod batch;
 mod calls;
 pub mod command;
 mod connection;
+pub mod deployment;
 mod eager;
+pub mod endpoint;
 mod error;
 mod handle;
 mod info;
@@ -47,6 +49,7 @@ pub use raw::{
 pub use reset::{ResetOptions, ResetReapplyExcludeType, ResetTarget};
 pub use retry::{RetryOptions, may_retry};
 pub(crate) use retry::{is_transient, too_long};
+pub(crate) use start::Attachments;
 pub use update::{UpdateHandle, UpdateOptions};
 pub use worker::{ActivityTask, RawWorker, WorkflowTask};
 

@@ -11,6 +11,7 @@
 pub(crate) mod context;
 pub(crate) mod local;
 pub(crate) mod matching;
+pub(crate) mod nexus;
 pub(crate) mod operation;
 pub(crate) mod patch;
 pub(crate) mod run;
@@ -18,5 +19,6 @@ pub(crate) mod scope;
 pub(crate) mod task_set;
 
 pub use local::{LocalActivityEnd, LocalActivityRequest};
+pub use nexus::NexusCancellationType;
 pub use operation::{CancellationType, ChildCancellationType};
 pub use run::{Completion, Run, Setup, Task, TaskFailure};

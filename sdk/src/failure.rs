@@ -1,6 +1,9 @@
 //! Failures of workflows and activities, in the form that all Temporal SDKs understand.
 
+mod nexus;
 pub mod wire;
+
+pub use nexus::{HandlerError, HandlerErrorType, NexusOperationFailure};
 
 use crate::converter::{Arguments, BoxError, ConversionError, Converter};
 use std::error::Error;
@@ -71,6 +74,10 @@ pub enum FailureKind {
     ContinueAsNew(Box<crate::workflow::ContinueAsNew>),
     /// A kind that this SDK does not know. Only the message is available.
     Other,
+    /// A Nexus operation failed. The cause says why.
+    NexusOperation(NexusOperationFailure),
+    /// The handler of a Nexus operation could not serve a request.
+    NexusHandler(HandlerError),
 }
 
 /// An error that code returned.
@@ -186,6 +193,8 @@ impl Failure {
             | FailureKind::Activity(_)
             | FailureKind::ChildWorkflow(_)
             | FailureKind::ContinueAsNew(_)
+            | FailureKind::NexusOperation(_)
+            | FailureKind::NexusHandler(_)
             | FailureKind::Other => {}
         }
         Ok(self)
@@ -209,6 +218,8 @@ impl Failure {
             FailureKind::Activity(_) => ("ActivityError", false),
             FailureKind::ChildWorkflow(_) => ("ChildWorkflowError", false),
             FailureKind::ContinueAsNew(_) => ("ContinueAsNewError", false),
+            FailureKind::NexusOperation(_) => ("NexusOperationError", false),
+            FailureKind::NexusHandler(error) => ("HandlerError", !error.is_retryable()),
             FailureKind::Other => ("Error", false),
         };
         let application = Application {
@@ -272,24 +283,28 @@ impl Failure {
             | FailureKind::Activity(_)
             | FailureKind::ChildWorkflow(_)
             | FailureKind::ContinueAsNew(_)
+            | FailureKind::NexusOperation(_)
+            | FailureKind::NexusHandler(_)
             | FailureKind::Other => Vec::new(),
         };
         T::from_payloads(&Converter::default(), details)
     }
 
-    /// Returns whether it is a cancellation, or was caused by the cancellation of an activity or a child.
+    /// Returns whether it is a cancellation, or was caused by the cancellation of an activity, a child or a
+    /// Nexus operation.
     #[doc(alias = "is_cancelled")]
     pub fn is_canceled(&self) -> bool {
         match self.kind() {
             FailureKind::Canceled { .. } => true,
-            FailureKind::Activity(_) | FailureKind::ChildWorkflow(_) => {
-                self.cause().is_some_and(Failure::is_canceled)
-            }
+            FailureKind::Activity(_)
+            | FailureKind::ChildWorkflow(_)
+            | FailureKind::NexusOperation(_) => self.cause().is_some_and(Failure::is_canceled),
             FailureKind::Application(_)
             | FailureKind::Timeout { .. }
             | FailureKind::Terminated
             | FailureKind::Server { .. }
             | FailureKind::ContinueAsNew(_)
+            | FailureKind::NexusHandler(_)
             | FailureKind::Other => false,
         }
     }

@@ -14,6 +14,7 @@ pub mod executor;
 pub mod failure;
 mod history;
 mod host;
+pub mod nexus;
 mod panics;
 mod replayer;
 mod retry_policy;
@@ -31,6 +32,7 @@ pub use converter::{Args, DataConverter, Proto, RawPayload};
 pub use definition::{Activity, Query, Signal, Update, Workflow};
 pub use failure::{Failure, FailureKind, Result};
 pub use history::{History, HistoryError};
+pub use nexus::{NexusContext, NexusOperation};
 pub use replayer::{ReplayError, Replayer};
 pub use retry_policy::RetryPolicy;
 pub use search_attributes::{SearchAttribute, SearchAttributes};
@@ -39,7 +41,7 @@ pub use steadfast_proto::temporal::enums::v1::{
     WorkflowIdConflictPolicy, WorkflowIdReusePolicy,
 };
 pub use steadfast_sdk_macros::{activities, activity, workflow};
-pub use worker::{ActivityContext, PollerBehavior, Worker, WorkerOptions};
+pub use worker::{ActivityContext, PollerBehavior, VersioningBehavior, Worker, WorkerOptions};
 
 /// The name of this SDK in histories.
 pub(crate) const NAME: &str = "steadfast-rust";

@@ -5,6 +5,7 @@ mod interceptor;
 mod local_activity;
 mod locals;
 mod meter;
+mod nexus;
 mod options;
 mod poller;
 mod registry;
@@ -13,6 +14,7 @@ mod slots;
 mod stand;
 mod tuner;
 mod turns;
+mod versioning;
 mod workflow_task;
 mod workflow_thread;
 
@@ -24,19 +26,20 @@ pub use registry::{Activities, ActivityFn, ActivityRegistry};
 #[doc(hidden)]
 pub use stand::{AnswerGate, TaskAnswer, Verdict, WorkerStand};
 pub use tuner::{ResourceBasedSlotOptions, ResourceBasedTuner};
+pub use versioning::VersioningBehavior;
 pub(crate) use workflow_thread::is_debugged;
 
 use crate::client::{Client, EagerSlot, EagerWorker};
 use crate::converter::{Arguments, Value};
 use crate::definition::Activity;
 use crate::failure::{Failure, Result};
-use crate::host;
 use crate::workflow::definition::{AnyWorkflow, Registered, WorkflowImpl};
 use crate::workflow::interceptor::{WorkflowInterceptor, WorkflowInterceptors};
 use futures::future::BoxFuture;
 use interceptor::Interceptors;
 use locals::Locals;
 use meter::{Kind, Meter};
+use nexus::{Nexus, Services};
 use poller::Outage;
 use registry::AnyActivity;
 use report::Reported;
@@ -45,23 +48,21 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, OnceLock, Weak};
 use steadfast_proto::temporal::command::v1::Command;
 use steadfast_proto::temporal::command::v1::command::Attributes;
-use steadfast_proto::temporal::common::v1::{WorkerVersionCapabilities, WorkerVersionStamp};
-use steadfast_proto::temporal::deployment::v1::WorkerDeploymentOptions;
-use steadfast_proto::temporal::enums::v1::WorkerVersioningMode;
 use steadfast_proto::temporal::taskqueue::v1::TaskQueue;
 use steadfast_proto::temporal::workflowservice::v1 as wire;
 use tokio_util::sync::CancellationToken;
 use tuner::Resources;
 use turns::Turns;
+use versioning::Versioning;
 use workflow_thread::WorkflowThreads;
 
 /// A worker cannot start, or had to stop.
 #[derive(Debug, thiserror::Error)]
 pub enum WorkerError {
-    /// The worker has neither workflows nor activities.
+    /// The worker has no workflows, activities or Nexus operations.
     #[error("the worker has neither workflows nor activities")]
     Empty,
-    /// Two workflows or two activities have the same name.
+    /// Two workflows, two activities or two Nexus operations have the same name.
     #[error(
         "`{0}` is registered twice: give one of the two another name, as in `#[activity(name = \"…\")]`"
     )]
@@ -88,6 +89,8 @@ pub struct WorkerBuilder {
     options: WorkerOptions,
     tuner: Option<ResourceBasedTuner>,
     build_id: Option<String>,
+    versioning: Versioning,
+    services: Services,
     workflows: BTreeMap<String, Arc<dyn AnyWorkflow>>,
     activities: ActivityRegistry,
     interceptors: Interceptors,
@@ -188,8 +191,8 @@ impl WorkerBuilder {
     ///
     /// # Errors
     /// [`WorkerError`] when there is nothing to run, two types have the same name, or an option is invalid.
-    pub fn build(self) -> Result<Worker, WorkerError> {
-        if self.workflows.is_empty() && self.activities.is_empty() {
+    pub fn build(mut self) -> Result<Worker, WorkerError> {
+        if self.workflows.is_empty() && self.activities.is_empty() && self.services.is_empty() {
             return Err(WorkerError::Empty);
         }
         if let Some(name) = self.twice.or_else(|| self.activities.twice().cloned()) {
@@ -202,7 +205,8 @@ impl WorkerBuilder {
             tuner.limit(&mut options);
         }
         options.check()?;
-        let build_id = choose_build_id(options.deployment.as_mut(), self.build_id)?;
+        let build_id = self.versioning.settle(&mut options, self.build_id)?;
+        let nexus = Nexus::new(self.services)?;
         let resources = tuner.map(|tuner| Arc::new(Resources::new(tuner)));
         let [workflow_slots, activity_slots, local_slots] =
             slots::of_worker(&options, tuner.zip(resources.as_ref()));
@@ -225,7 +229,7 @@ impl WorkerBuilder {
         );
         let inner = Inner {
             meter: Meter::new(self.client.raw().namespace(), &self.task_queue),
-            stand: WorkerStand::new(identity, workflows, activities),
+            stand: WorkerStand::new(identity, workflows, activities, nexus.lines()),
             gate: OnceLock::new(),
             outage: Outage::default(),
             reported: Arc::default(),
@@ -242,6 +246,8 @@ impl WorkerBuilder {
             local_slots,
             resources,
             build_id,
+            versioning: self.versioning,
+            nexus,
             locals: Locals::default(),
             turns: Turns::default(),
             options,
@@ -290,6 +296,8 @@ impl Worker {
             options: WorkerOptions::default(),
             tuner: None,
             build_id: None,
+            versioning: Versioning::default(),
+            services: Services::default(),
             workflows: BTreeMap::new(),
             activities: ActivityRegistry::default(),
             interceptors: Interceptors::default(),
@@ -365,6 +373,8 @@ pub(crate) struct Inner {
     pub(crate) resources: Option<Arc<Resources>>,
     /// Identifies the program; empty if its file cannot be read.
     pub(crate) build_id: String,
+    pub(crate) versioning: Versioning,
+    pub(crate) nexus: Nexus,
     pub(crate) locals: Locals,
     pub(crate) turns: Turns,
     pub(crate) stand: WorkerStand,
@@ -494,63 +504,12 @@ impl Inner {
         }
     }
 
-    /// Cancels all running activities, because the worker shuts down.
-    pub(crate) fn cancel_activities(&self) {
+    /// Cancels all running activities and Nexus handlers, because the worker shuts down.
+    pub(crate) fn cancel_running(&self) {
+        self.nexus.aborted.cancel();
         for context in self.stand.lock_running().iter() {
             context.cancel(CancelReason::WorkerShutdown);
         }
-    }
-
-    /// Names the build of the worker in its answers, as Temporal's SDKs do.
-    pub(crate) fn version_stamp(&self) -> Option<WorkerVersionStamp> {
-        (!self.build_id.is_empty()).then(|| WorkerVersionStamp {
-            build_id: self.build_id.clone(),
-            use_versioning: false,
-        })
-    }
-
-    /// Names the build of the worker in its polls.
-    pub(crate) fn version_capabilities(&self) -> Option<WorkerVersionCapabilities> {
-        (!self.build_id.is_empty()).then(|| WorkerVersionCapabilities {
-            build_id: self.build_id.clone(),
-            ..Default::default()
-        })
-    }
-
-    pub(crate) fn deployment_options(&self) -> Option<WorkerDeploymentOptions> {
-        let version = self.options.deployment.as_ref()?;
-        let mode = match version.use_versioning {
-            true => WorkerVersioningMode::Versioned,
-            false => WorkerVersioningMode::Unversioned,
-        };
-        Some(WorkerDeploymentOptions {
-            deployment_name: version.deployment_name.clone(),
-            build_id: version.build_id.clone(),
-            worker_versioning_mode: mode as i32,
-        })
-    }
-}
-
-/// Returns the build id of a worker, and gives it to a deployment version that has none.
-fn choose_build_id(
-    deployment: Option<&mut DeploymentVersion>,
-    chosen: Option<String>,
-) -> Result<String, WorkerError> {
-    let named = deployment
-        .as_ref()
-        .is_some_and(|version| !version.build_id.is_empty());
-    if named && chosen.is_some() {
-        let text = "`build_id` has no effect, because the deployment version has a build id";
-        return Err(WorkerError::Option(text.to_owned()));
-    }
-    let build_id = chosen.unwrap_or_else(|| host::build_id().to_owned());
-    match deployment {
-        Some(version) if named => Ok(version.build_id.clone()),
-        Some(version) => {
-            version.build_id.clone_from(&build_id);
-            Ok(build_id)
-        }
-        None => Ok(build_id),
     }
 }
 

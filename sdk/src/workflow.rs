@@ -13,10 +13,12 @@ pub mod child;
 pub mod definition;
 mod info;
 pub mod interceptor;
+pub mod nexus;
 pub mod scope;
+mod versioning;
 mod waiting;
 
-pub use crate::executor::{CancellationType, ChildCancellationType};
+pub use crate::executor::{CancellationType, ChildCancellationType, NexusCancellationType};
 pub use crate::select;
 pub use activity::{ActivityOptions, LocalActivityOptions, activity, local_activity};
 pub use child::{ChildHandle, ChildOptions, child, external};
@@ -25,9 +27,11 @@ pub use futures::future::{join_all, try_join_all};
 pub use futures::{join, try_join};
 pub use info::Info;
 pub use interceptor::WorkflowInterceptor;
+pub use nexus::{NexusOperationHandle, nexus_operation};
 pub use scope::{
     CancelHandle, canceled, cancellable, is_canceled, shielded, spawn, timeout, within,
 };
+pub use versioning::{NextVersion, continue_as_new_onto, target_version_changed};
 
 use crate::converter::{Arguments, Value, is_null, non_empty_payloads};
 use crate::definition::Workflow;
@@ -50,6 +54,7 @@ use steadfast_proto::temporal::command::v1::{
 use steadfast_proto::temporal::common::v1::{
     self as wire, Memo, Payload, RetryPolicy, WorkflowType,
 };
+use steadfast_proto::temporal::enums::v1::ContinueAsNewVersioningBehavior;
 use steadfast_proto::temporal::taskqueue::v1::TaskQueue;
 use waiting::{OperationFuture, WaitCondition};
 
@@ -343,8 +348,16 @@ pub fn continue_as_new_of<W, I: Arguments, O>(workflow: Workflow<W, I, O>, input
 ///
 /// # Errors
 /// Always, as [`continue_as_new`].
-#[allow(deprecated, reason = "the field is what the server reads")]
 pub fn continue_as_new_with<O, I: Arguments>(input: I, options: ContinueAsNewOptions) -> Result<O> {
+    next_run(input, options, ContinueAsNewVersioningBehavior::Unspecified)
+}
+
+#[allow(deprecated, reason = "the field is what the server reads")]
+fn next_run<O, I: Arguments>(
+    input: I,
+    options: ContinueAsNewOptions,
+    behavior: ContinueAsNewVersioningBehavior,
+) -> Result<O> {
     let context = Context::current();
     let payloads = input.to_payloads(&context.converter)?;
     let state = context.state.borrow();
@@ -376,6 +389,7 @@ pub fn continue_as_new_with<O, I: Arguments>(input: I, options: ContinueAsNewOpt
         retry_policy: options.retry_policy.or_else(|| info.retry_policy.clone()),
         memo,
         search_attributes,
+        initial_versioning_behavior: behavior as i32,
         ..Default::default()
     };
     let next = Box::new(ContinueAsNew { attributes });

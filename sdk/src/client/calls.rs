@@ -157,6 +157,20 @@ calls! {
     #[doc = "Gets a page of a list of batch jobs."]
     list_batch_operations(ListBatchOperationsRequest) -> ListBatchOperationsResponse
         = list_batch_operations within TRY_LIMIT;
+    #[doc = "Changes the options of a workflow."]
+    update_options(UpdateWorkflowExecutionOptionsRequest) -> UpdateWorkflowExecutionOptionsResponse
+        = update_workflow_execution_options within TRY_LIMIT;
+    #[doc = "Describes a worker deployment."]
+    describe_deployment(DescribeWorkerDeploymentRequest) -> DescribeWorkerDeploymentResponse
+        = describe_worker_deployment within TRY_LIMIT;
+    #[doc = "Sets the current version of a worker deployment."]
+    set_current_version(SetWorkerDeploymentCurrentVersionRequest)
+        -> SetWorkerDeploymentCurrentVersionResponse
+        = set_worker_deployment_current_version within TRY_LIMIT;
+    #[doc = "Sets the ramping version of a worker deployment."]
+    set_ramping_version(SetWorkerDeploymentRampingVersionRequest)
+        -> SetWorkerDeploymentRampingVersionResponse
+        = set_worker_deployment_ramping_version within TRY_LIMIT;
     #[doc = "Completes an activity, by token."]
     complete_activity(RespondActivityTaskCompletedRequest) -> RespondActivityTaskCompletedResponse
         = respond_activity_task_completed within TRY_LIMIT;

@@ -142,7 +142,7 @@ macro_rules! setters {
 /// ```
 #[derive(Debug, Clone, Default)]
 pub struct StartOptions {
-    pub(super) workflow_id: String,
+    pub(crate) workflow_id: String,
     task_queue: String,
     execution_timeout: Option<Duration>,
     run_timeout: Option<Duration>,

@@ -17,6 +17,7 @@ use std::time::Duration;
 use steadfast_proto::temporal::common::v1::{Payload, Payloads, WorkflowExecution};
 use steadfast_proto::temporal::enums::v1::HistoryEventFilterType;
 use steadfast_proto::temporal::history::v1::{History, HistoryEvent};
+use steadfast_proto::temporal::operatorservice::v1::operator_service_client::OperatorServiceClient;
 use steadfast_proto::temporal::workflowservice::v1 as wire;
 use steadfast_proto::temporal::workflowservice::v1::workflow_service_client::WorkflowServiceClient;
 use tokio::time::{Instant, sleep_until, timeout_at};
@@ -177,6 +178,13 @@ impl RawClient {
     pub fn service(&self, index: usize) -> Service {
         let channel = self.channels[index % self.channels.len()].clone();
         Service::new(channel).max_decoding_message_size(MESSAGE_BYTES_MAX)
+    }
+
+    /// Returns the generated client of the operator service, on the connection that the next call uses.
+    pub(super) fn operator(&self) -> OperatorServiceClient<Measured> {
+        let index = self.turn.load(Ordering::Relaxed) % self.channels.len();
+        OperatorServiceClient::new(self.channels[index].clone())
+            .max_decoding_message_size(MESSAGE_BYTES_MAX)
     }
 
     /// Repeats a call until it returns, for at most `limit`. After UNAVAILABLE or a lost connection it uses the

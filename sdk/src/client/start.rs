@@ -8,10 +8,19 @@ use crate::converter::{Arguments, Value, non_empty_payloads};
 use crate::definition::{Signal, Workflow};
 use crate::duration::to_wire;
 use futures::future::BoxFuture;
-use steadfast_proto::temporal::common::v1::WorkflowType;
-use steadfast_proto::temporal::workflow::v1::NewWorkflowExecutionInfo;
+use steadfast_proto::temporal::common::v1::{Callback, Link, WorkflowType};
+use steadfast_proto::temporal::workflow::v1::{NewWorkflowExecutionInfo, OnConflictOptions};
 use steadfast_proto::temporal::workflowservice::v1 as wire;
 use uuid::Uuid;
+
+/// Ties a workflow to the Nexus operation that starts it.
+#[derive(Debug)]
+pub(crate) struct Attachments {
+    /// The operation's request id, so that a repeated request starts nothing.
+    pub(crate) request_id: String,
+    pub(crate) callbacks: Vec<Callback>,
+    pub(crate) links: Vec<Link>,
+}
 
 impl Client {
     /// Starts a workflow: `client.start(Order::RUN, 100, StartOptions::on("orders").id("order-7"))`.
@@ -63,6 +72,30 @@ impl Client {
                 started: answer.started,
             })
         })
+    }
+
+    /// Starts the workflow of a Nexus operation. If the options let it use a running workflow, attaches the
+    /// operation to that workflow.
+    pub(crate) async fn start_attached<I: Arguments>(
+        &self,
+        workflow_type: &str,
+        input: I,
+        options: &StartOptions,
+        attachments: Attachments,
+    ) -> Result<wire::StartWorkflowExecutionResponse, CallError> {
+        let mut request = self.start_request(workflow_type, &input, options)?;
+        drop(input);
+        if !attachments.request_id.is_empty() {
+            request.request_id = attachments.request_id;
+        }
+        request.completion_callbacks = attachments.callbacks;
+        request.links = attachments.links;
+        request.on_conflict_options = Some(OnConflictOptions {
+            attach_request_id: true,
+            attach_completion_callbacks: true,
+            attach_links: true,
+        });
+        self.calls.start(request).await
     }
 
     /// Starts a workflow unless one with this id is running, and sends it a signal. Both happen or neither.

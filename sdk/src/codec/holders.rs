@@ -270,6 +270,10 @@ hold_none! {
     ListWorkflowExecutionsRequest CountWorkflowExecutionsRequest CountWorkflowExecutionsResponse
     CreateScheduleResponse DescribeScheduleRequest UpdateScheduleResponse PatchScheduleRequest
     PatchScheduleResponse DeleteScheduleRequest DeleteScheduleResponse ListSchedulesRequest
+    UpdateWorkflowExecutionOptionsRequest UpdateWorkflowExecutionOptionsResponse
+    DescribeWorkerDeploymentRequest DescribeWorkerDeploymentResponse
+    SetWorkerDeploymentCurrentVersionRequest SetWorkerDeploymentCurrentVersionResponse
+    SetWorkerDeploymentRampingVersionRequest SetWorkerDeploymentRampingVersionResponse
     RespondActivityTaskCompletedResponse RespondActivityTaskCompletedByIdResponse
     RespondActivityTaskFailedResponse RespondActivityTaskFailedByIdResponse
     RespondActivityTaskCanceledResponse RespondActivityTaskCanceledByIdResponse

@@ -96,6 +96,8 @@ pub(crate) struct State {
     pub(crate) search_attributes: SearchAttributes,
     pub(crate) memo: BTreeMap<String, Payload>,
     pub(crate) cancel_reason: Option<String>,
+    /// The workflow is pinned, and new workflows go to another version.
+    pub(crate) target_version_changed: bool,
     /// The number of signal and update handlers that have not ended.
     pub(crate) handlers: usize,
     /// The run is being dropped. A future that is dropped then does not cancel its operation.
@@ -142,6 +144,7 @@ impl Context {
             search_attributes,
             memo,
             cancel_reason: None,
+            target_version_changed: false,
             handlers: 0,
             closing: false,
         };
@@ -338,6 +341,10 @@ impl Context {
             .position(|issued| issued.operation == Some(id));
         let operation = state.operations.get_mut(&id).expect("it was there");
         let kind = &operation.kind;
+        if matches!(kind, Kind::Nexus(_)) {
+            drop(state);
+            return self.cancel_nexus_operation(id, unsent, failure);
+        }
         if let Some(index) = unsent
             && !matches!(kind, Kind::ChildStart { .. })
         {
@@ -410,11 +417,13 @@ impl Context {
                 }
                 command
             }
-            Kind::ChildStart { child } => {
-                let child = *child;
+            Kind::ChildStart { child: end } | Kind::NexusStart { end } => {
+                let end = *end;
                 drop(state);
-                return self.cancel_operation(child);
+                return self.cancel_operation(end);
             }
+            // `cancel_nexus_operation` cancels it.
+            Kind::Nexus(_) => None,
             // A message to another workflow cannot be taken back.
             Kind::SignalExternal | Kind::CancelExternal => None,
         };

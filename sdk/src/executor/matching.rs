@@ -10,7 +10,7 @@ use steadfast_proto::temporal::command::v1::{
     CancelTimerCommandAttributes, Command, RequestCancelActivityTaskCommandAttributes,
     RequestCancelExternalWorkflowExecutionCommandAttributes,
 };
-use steadfast_proto::temporal::common::v1::SearchAttributes;
+use steadfast_proto::temporal::common::v1::{SearchAttributes, WorkflowType};
 use steadfast_proto::temporal::enums::v1::{CommandType, EventType};
 use steadfast_proto::temporal::history::v1::HistoryEvent;
 use steadfast_proto::temporal::history::v1::history_event::Attributes as Event;
@@ -100,6 +100,17 @@ pub(crate) fn is_of_command(event: &HistoryEvent) -> bool {
     )
 }
 
+/// Returns whether an event only records what an operator or the server did with the run. The code never sees
+/// such an event, and it may stand anywhere, also among the events of a task's commands.
+pub(crate) fn is_invisible(event: &HistoryEvent) -> bool {
+    matches!(
+        event.event_type(),
+        EventType::WorkflowExecutionPaused
+            | EventType::WorkflowExecutionUnpaused
+            | EventType::WorkflowExecutionOptionsUpdated
+    )
+}
+
 /// Identifies a command. Two commands with the same identity are the same step of the code.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum Identity {
@@ -137,6 +148,10 @@ pub(crate) enum Identity {
     Cancel,
     /// The run continued as new, with this workflow type.
     ContinueAsNew(String),
+    /// Service and operation. The endpoint may change, like the task queue of an activity.
+    ScheduleNexusOperation(String, String),
+    /// The id of the event that scheduled the operation.
+    CancelNexusOperation(i64),
     /// A command that this SDK never issues.
     Unknown(String),
 }
@@ -178,6 +193,12 @@ impl fmt::Display for Identity {
             Self::ContinueAsNew(of_type) => {
                 write!(formatter, "ContinueAsNewWorkflowExecution (`{of_type}`)")
             }
+            Self::ScheduleNexusOperation(service, name) => {
+                write!(formatter, "ScheduleNexusOperation `{name}` (of {service})")
+            }
+            Self::CancelNexusOperation(event) => {
+                write!(formatter, "RequestCancelNexusOperation (of event {event})")
+            }
             Self::Unknown(what) => formatter.write_str(what),
         }
     }
@@ -214,15 +235,14 @@ fn upsert_identity(given: Option<&SearchAttributes>) -> Identity {
     }
 }
 
+fn name(workflow_type: &Option<WorkflowType>) -> String {
+    let name = workflow_type.as_ref().map(|found| found.name.clone());
+    name.unwrap_or_default()
+}
+
 /// Returns the identity of a command.
 pub(crate) fn of_command(issued: &Issued) -> Identity {
     use Attributes as A;
-    let name = |found: &Option<steadfast_proto::temporal::common::v1::WorkflowType>| {
-        found
-            .as_ref()
-            .map(|found| found.name.clone())
-            .unwrap_or_default()
-    };
     let Some(attributes) = &issued.command.attributes else {
         return Identity::Unknown("no command".to_string());
     };
@@ -276,21 +296,17 @@ pub(crate) fn of_command(issued: &Issued) -> Identity {
                 }
             }
         }
-        A::ScheduleNexusOperationCommandAttributes(_)
-        | A::RequestCancelNexusOperationCommandAttributes(_) => {
-            Identity::Unknown("a command for Nexus".to_string())
+        A::ScheduleNexusOperationCommandAttributes(found) => {
+            Identity::ScheduleNexusOperation(found.service.clone(), found.operation.clone())
+        }
+        A::RequestCancelNexusOperationCommandAttributes(found) => {
+            Identity::CancelNexusOperation(found.scheduled_event_id)
         }
     }
 }
 
 /// Returns the identity of the command that led to an event.
 pub(crate) fn of_event(event: &HistoryEvent) -> Identity {
-    let name = |found: &Option<steadfast_proto::temporal::common::v1::WorkflowType>| {
-        found
-            .as_ref()
-            .map(|found| found.name.clone())
-            .unwrap_or_default()
-    };
     let workflow_id = |found: &Option<steadfast_proto::temporal::common::v1::WorkflowExecution>| {
         found
             .as_ref()
@@ -346,6 +362,12 @@ pub(crate) fn of_event(event: &HistoryEvent) -> Identity {
         Some(Event::WorkflowExecutionCanceledEventAttributes(_)) => Identity::Cancel,
         Some(Event::WorkflowExecutionContinuedAsNewEventAttributes(found)) => {
             Identity::ContinueAsNew(name(&found.workflow_type))
+        }
+        Some(Event::NexusOperationScheduledEventAttributes(found)) => {
+            Identity::ScheduleNexusOperation(found.service.clone(), found.operation.clone())
+        }
+        Some(Event::NexusOperationCancelRequestedEventAttributes(found)) => {
+            Identity::CancelNexusOperation(found.scheduled_event_id)
         }
         _ => Identity::Unknown(event.event_type().as_str_name().to_string()),
     }

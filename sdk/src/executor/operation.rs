@@ -1,5 +1,7 @@
-//! The operations that a workflow waits for: timers, activities, children, messages to other workflows.
+//! The operations that a workflow waits for: timers, activities, children, Nexus operations, messages to other
+//! workflows.
 
+use crate::executor::nexus::Nexus;
 use crate::executor::scope::ScopeId;
 use crate::failure::{Failure, Result};
 use std::panic::Location;
@@ -69,6 +71,13 @@ pub(crate) enum Kind {
     SignalExternal,
     /// A request to cancel another workflow.
     CancelExternal,
+    /// The end of a Nexus operation.
+    Nexus(Box<Nexus>),
+    /// The start of a Nexus operation.
+    NexusStart {
+        /// The operation for the end of the same Nexus operation.
+        end: OperationId,
+    },
 }
 
 /// A child workflow.
@@ -198,6 +207,8 @@ impl Operation {
             Kind::ChildStart { .. } => Failure::canceled("Child workflow execution cancelled"),
             Kind::SignalExternal => Failure::canceled("Signal was cancelled"),
             Kind::CancelExternal => Failure::canceled("Cancellation was cancelled"),
+            Kind::Nexus(nexus) => nexus.canceled_failure(),
+            Kind::NexusStart { .. } => Failure::canceled("Nexus operation cancelled"),
         }
     }
 }

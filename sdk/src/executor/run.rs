@@ -3,6 +3,7 @@
 mod activation;
 mod builtin_query;
 mod logs;
+mod nexus;
 mod query;
 mod resolve;
 mod update;
@@ -259,9 +260,11 @@ impl Run {
             if event.event_type() != EventType::WorkflowTaskStarted {
                 continue;
             }
-            match events.get(index + 1).map(HistoryEvent::event_type) {
+            let later = events[index + 1..].iter();
+            let mut later = later.filter(|event| !matching::is_invisible(event));
+            match later.next().map(HistoryEvent::event_type) {
                 Some(EventType::WorkflowTaskCompleted) => {
-                    let updates = self.look_ahead(&events[index + 2..]);
+                    let updates = self.look_ahead(later);
                     self.activate(event, true, updates)?;
                 }
                 None => {
@@ -360,12 +363,12 @@ impl Run {
 
     /// Reads the events that the commands of a completed task led to. The code needs some of them in advance:
     /// results of local activities, patches, and accepted updates.
-    fn look_ahead(&mut self, events: &[HistoryEvent]) -> Vec<UpdateRequest> {
+    fn look_ahead<'a>(
+        &mut self,
+        events: impl Iterator<Item = &'a HistoryEvent>,
+    ) -> Vec<UpdateRequest> {
         let mut updates = Vec::new();
-        for event in events
-            .iter()
-            .take_while(|event| matching::is_of_command(event))
-        {
+        for event in events.take_while(|event| matching::is_of_command(event)) {
             match event.attributes.as_ref() {
                 Some(Event::MarkerRecordedEventAttributes(marker)) => {
                     if let Some(patched) = patch::read_marker(marker)

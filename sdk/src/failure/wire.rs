@@ -2,7 +2,10 @@
 
 use crate::converter::{Converter, non_empty_payloads};
 use crate::duration::{from_wire as duration, to_wire as wire_duration};
-use crate::failure::{ActivityFailure, Application, ChildWorkflowFailure, Failure, FailureKind};
+use crate::failure::{
+    ActivityFailure, Application, ChildWorkflowFailure, Failure, FailureKind, HandlerError,
+    NexusOperationFailure,
+};
 use serde::{Deserialize, Serialize};
 use steadfast_proto::temporal::common::v1::{
     ActivityType, Payload, Payloads, WorkflowExecution, WorkflowType,
@@ -106,12 +109,14 @@ fn is_created_by_code(kind: &FailureKind) -> bool {
         FailureKind::Application(_)
         | FailureKind::Canceled { .. }
         | FailureKind::ContinueAsNew(_)
+        | FailureKind::NexusHandler(_)
         | FailureKind::Other => true,
         FailureKind::Timeout { .. }
         | FailureKind::Terminated
         | FailureKind::Server { .. }
         | FailureKind::Activity(_)
-        | FailureKind::ChildWorkflow(_) => false,
+        | FailureKind::ChildWorkflow(_)
+        | FailureKind::NexusOperation(_) => false,
     }
 }
 
@@ -158,6 +163,10 @@ fn info(kind: &FailureKind) -> Option<FailureInfo> {
                 ..Default::default()
             })
         }
+        FailureKind::NexusOperation(operation) => {
+            FailureInfo::NexusOperationExecutionFailureInfo(operation.to_wire())
+        }
+        FailureKind::NexusHandler(error) => FailureInfo::NexusHandlerFailureInfo(error.to_wire()),
         FailureKind::Other => return None,
     })
 }
@@ -223,9 +232,13 @@ fn kind(info: Option<FailureInfo>) -> FailureKind {
             retry_state: RetryState::try_from(info.retry_state).unwrap_or_default(),
         }),
         FailureInfo::ChildWorkflowExecutionFailureInfo(info) => child_kind(info),
-        FailureInfo::ResetWorkflowFailureInfo(_)
-        | FailureInfo::NexusOperationExecutionFailureInfo(_)
-        | FailureInfo::NexusHandlerFailureInfo(_) => FailureKind::Other,
+        FailureInfo::NexusOperationExecutionFailureInfo(info) => {
+            FailureKind::NexusOperation(NexusOperationFailure::from_wire(info))
+        }
+        FailureInfo::NexusHandlerFailureInfo(info) => {
+            FailureKind::NexusHandler(HandlerError::from_wire(&info))
+        }
+        FailureInfo::ResetWorkflowFailureInfo(_) => FailureKind::Other,
     }
 }
 

@@ -22,6 +22,7 @@ pub(crate) enum Kind {
     Sticky,
     Activity,
     LocalActivity,
+    Nexus,
 }
 
 impl Kind {
@@ -30,6 +31,7 @@ impl Kind {
             Self::Workflow | Self::Sticky => "WorkflowWorker",
             Self::Activity => "ActivityWorker",
             Self::LocalActivity => "LocalActivityWorker",
+            Self::Nexus => "NexusWorker",
         }
     }
 
@@ -39,6 +41,7 @@ impl Kind {
             Self::Sticky => "sticky_workflow_task",
             Self::Activity => "activity_task",
             Self::LocalActivity => "local_activity",
+            Self::Nexus => "nexus_task",
         }
     }
 }
@@ -116,7 +119,35 @@ impl Meter {
             (Kind::Activity, false) => {
                 counter!("temporal_activity_task_received", labels).increment(1);
             }
-            (Kind::LocalActivity, _) => {}
+            (Kind::Nexus, true) => counter!("temporal_nexus_poll_no_task", labels).increment(1),
+            (Kind::LocalActivity, _) | (Kind::Nexus, false) => {}
+        }
+    }
+
+    /// Records how long a Nexus task waited for a worker.
+    pub(crate) fn nexus_task_waited(&self, waited: Duration) {
+        histogram!(
+            "temporal_nexus_task_schedule_to_start_latency",
+            self.labels([])
+        )
+        .record(waited);
+    }
+
+    /// Records a Nexus task of this service and operation, and the reason if it failed.
+    pub(crate) fn nexus_task_ended(
+        &self,
+        of: (&str, &str),
+        took: Duration,
+        failed: Option<String>,
+    ) {
+        let mut labels = self.labels([
+            ("nexus_service", of.0.to_string().into()),
+            ("nexus_operation", of.1.to_string().into()),
+        ]);
+        histogram!("temporal_nexus_task_execution_latency", labels.clone()).record(took);
+        if let Some(reason) = failed {
+            labels.push(Label::new("failure_reason", reason));
+            counter!("temporal_nexus_task_execution_failed", labels).increment(1);
         }
     }
 

@@ -13,7 +13,7 @@ use super::stand::Lines;
 use super::{Inner, WorkerError, WorkerOptions, report};
 use line::Line;
 use scale::Scale;
-use source::{ActivityTasks, Source, WorkflowTasks};
+use source::{ActivityTasks, NexusTasks, Source, WorkflowTasks};
 use std::sync::Arc;
 use std::time::Duration;
 use steadfast_proto::temporal::enums::v1::{TaskQueueKind, WorkerStatus};
@@ -58,6 +58,7 @@ pub(crate) async fn run(inner: Arc<Inner>) -> Result<(), WorkerError> {
         identity = client.identity(),
         workflows = ?inner.workflows.keys().collect::<Vec<_>>(),
         activities = ?inner.activities.names(),
+        nexus_operations = ?inner.nexus.names(),
         "the worker begins"
     );
     let reporting = AbortOnDropHandle::new(tokio::spawn(report::run(Arc::clone(&inner))));
@@ -88,6 +89,9 @@ pub(crate) async fn run(inner: Arc<Inner>) -> Result<(), WorkerError> {
             ActivityTasks::new(rate),
             behavior,
         ));
+    }
+    if let Some(behavior) = inner.nexus.poller_behavior() {
+        kinds.spawn(polls(Arc::clone(&inner), NexusTasks, behavior));
     }
     let mut outcome = Ok(());
     while let Some(ended) = kinds.join_next().await {
@@ -193,7 +197,7 @@ async fn finish(inner: &Arc<Inner>) {
         .await
         .is_err()
     {
-        inner.cancel_activities();
+        inner.cancel_running();
         let last = tokio::time::timeout(LAST_GRACE, inner.tasks.wait()).await;
         if last.is_err() {
             let left = inner.tasks.len();

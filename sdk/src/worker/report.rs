@@ -56,6 +56,7 @@ pub(crate) struct Reported {
     pub(crate) workflow_tasks: Counted,
     pub(crate) activities: Counted,
     pub(crate) local_activities: Counted,
+    pub(crate) nexus_tasks: Counted,
 }
 
 impl Default for Reported {
@@ -66,6 +67,7 @@ impl Default for Reported {
             workflow_tasks: Counted::default(),
             activities: Counted::default(),
             local_activities: Counted::default(),
+            nexus_tasks: Counted::default(),
         }
     }
 }
@@ -141,6 +143,12 @@ pub(super) fn heartbeat(inner: &Inner, status: WorkerStatus) -> WorkerHeartbeat 
                 .local_activities
                 .describe(local_slots.used(), local_slots),
         ),
+        nexus_task_slots_info: inner.nexus.poller_behavior().map(|_| {
+            reported
+                .nexus_tasks
+                .describe(stand.nexus_tasks(), &inner.nexus.slots)
+        }),
+        nexus_poller_info: polls(stand.nexus_polls()),
         workflow_poller_info: polls(stand.workflow_polls()),
         activity_poller_info: polls(stand.activity_polls()),
         current_sticky_cache_size: small(inner.threads.cached()),

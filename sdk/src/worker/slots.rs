@@ -54,6 +54,11 @@ pub(super) fn of_worker(
 }
 
 impl Slots {
+    /// Makes a fixed number of slots.
+    pub(super) fn fixed(maximum: usize) -> Self {
+        Self::new(maximum, None)
+    }
+
     fn new(maximum: usize, limit: Option<ResourceLimit>) -> Self {
         Self {
             maximum,
@@ -152,7 +157,7 @@ impl IssuedSlots {
     fn of(&mut self, kind: Kind) -> &mut usize {
         match kind {
             Kind::Sticky => &mut self.sticky,
-            Kind::Workflow | Kind::Activity | Kind::LocalActivity => &mut self.other,
+            Kind::Workflow | Kind::Activity | Kind::LocalActivity | Kind::Nexus => &mut self.other,
         }
     }
 }

@@ -55,7 +55,9 @@ struct Shared {
     identity: String,
     workflows: Lines,
     activities: Lines,
-    workflow_tasks: AtomicUsize,
+    nexus: Lines,
+    workflow_tasks: Arc<AtomicUsize>,
+    nexus_tasks: Arc<AtomicUsize>,
     /// The running activities.
     running: Mutex<Vec<ActivityContext>>,
 }
@@ -87,23 +89,32 @@ impl Lines {
     }
 }
 
-/// Counts a workflow task as running until this guard is dropped.
+/// Counts a task as running until this guard is dropped.
 #[derive(Debug)]
-pub(crate) struct InHand(Arc<Shared>);
+pub(crate) struct InHand(Arc<AtomicUsize>);
+
+impl InHand {
+    fn new(count: &Arc<AtomicUsize>) -> Self {
+        count.fetch_add(1, Ordering::SeqCst);
+        Self(Arc::clone(count))
+    }
+}
 
 impl Drop for InHand {
     fn drop(&mut self) {
-        self.0.workflow_tasks.fetch_sub(1, Ordering::SeqCst);
+        self.0.fetch_sub(1, Ordering::SeqCst);
     }
 }
 
 impl WorkerStand {
-    pub(crate) fn new(identity: &str, workflows: Lines, activities: Lines) -> Self {
+    pub(crate) fn new(identity: &str, workflows: Lines, activities: Lines, nexus: Lines) -> Self {
         let shared = Shared {
             identity: identity.to_string(),
             workflows,
             activities,
-            workflow_tasks: AtomicUsize::new(0),
+            nexus,
+            workflow_tasks: Arc::default(),
+            nexus_tasks: Arc::default(),
             running: Mutex::default(),
         };
         Self {
@@ -122,10 +133,13 @@ impl WorkerStand {
         let Shared {
             workflows,
             activities,
+            nexus,
             ..
         } = &*self.shared;
         let running = self.lock_running().len();
-        workflows.waiting(self.workflow_tasks()) + activities.waiting(running)
+        workflows.waiting(self.workflow_tasks())
+            + activities.waiting(running)
+            + nexus.waiting(self.nexus_tasks())
     }
 
     /// Returns the number of polls for workflow tasks, on both queues.
@@ -138,11 +152,17 @@ impl WorkerStand {
         self.shared.activities.polls.load(Ordering::SeqCst)
     }
 
+    /// Returns the number of polls for Nexus tasks.
+    pub(crate) fn nexus_polls(&self) -> usize {
+        self.shared.nexus.polls.load(Ordering::SeqCst)
+    }
+
     /// Returns the counter of polls of a kind. Kinds that share their slots also share the counter.
     pub(crate) fn waiting(&self, kind: Kind) -> Arc<AtomicUsize> {
         let lines = match kind {
             Kind::Workflow | Kind::Sticky => &self.shared.workflows,
             Kind::Activity | Kind::LocalActivity => &self.shared.activities,
+            Kind::Nexus => &self.shared.nexus,
         };
         Arc::clone(&lines.polls)
     }
@@ -150,6 +170,11 @@ impl WorkerStand {
     /// Returns the number of running workflow tasks.
     pub fn workflow_tasks(&self) -> usize {
         self.shared.workflow_tasks.load(Ordering::SeqCst)
+    }
+
+    /// Returns the number of running Nexus tasks.
+    pub fn nexus_tasks(&self) -> usize {
+        self.shared.nexus_tasks.load(Ordering::SeqCst)
     }
 
     /// Returns the running activities, without local activities, which are part of workflow tasks.
@@ -163,8 +188,12 @@ impl WorkerStand {
 
     /// Counts a workflow task as running until the returned guard is dropped.
     pub(crate) fn count_workflow_task(&self) -> InHand {
-        self.shared.workflow_tasks.fetch_add(1, Ordering::SeqCst);
-        InHand(Arc::clone(&self.shared))
+        InHand::new(&self.shared.workflow_tasks)
+    }
+
+    /// Counts a Nexus task as running until the returned guard is dropped.
+    pub(crate) fn count_nexus_task(&self) -> InHand {
+        InHand::new(&self.shared.nexus_tasks)
     }
 
     pub(crate) fn lock_running(&self) -> MutexGuard<'_, Vec<ActivityContext>> {

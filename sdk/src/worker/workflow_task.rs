@@ -357,6 +357,7 @@ impl Attempt<'_> {
             sdk_metadata: self.metadata(),
             worker_version_stamp: inner.version_stamp(),
             deployment_options: inner.deployment_options(),
+            versioning_behavior: inner.versioning.behavior(&workflow_type) as i32,
             ..Default::default()
         };
         client

@@ -132,6 +132,12 @@ counted! {
     stop_batch_operation(StopBatchOperationRequest) -> StopBatchOperationResponse;
     describe_batch_operation(DescribeBatchOperationRequest) -> DescribeBatchOperationResponse;
     list_batch_operations(ListBatchOperationsRequest) -> ListBatchOperationsResponse;
+    update_options(UpdateWorkflowExecutionOptionsRequest) -> UpdateWorkflowExecutionOptionsResponse;
+    describe_deployment(DescribeWorkerDeploymentRequest) -> DescribeWorkerDeploymentResponse;
+    set_current_version(SetWorkerDeploymentCurrentVersionRequest)
+        -> SetWorkerDeploymentCurrentVersionResponse;
+    set_ramping_version(SetWorkerDeploymentRampingVersionRequest)
+        -> SetWorkerDeploymentRampingVersionResponse;
     complete_activity(RespondActivityTaskCompletedRequest)
         -> RespondActivityTaskCompletedResponse;
     complete_activity_by_id(RespondActivityTaskCompletedByIdRequest)

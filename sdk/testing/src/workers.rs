@@ -94,7 +94,8 @@ impl Workers {
             let mut activities = stand.activities().into_iter();
             let waits =
                 |info: steadfast_sdk::worker::ActivityInfo| !passing.contains(&info.activity_type);
-            if live.ending || stand.workflow_tasks() > 0 || activities.any(waits) {
+            let tasks = stand.workflow_tasks() + stand.nexus_tasks();
+            if live.ending || tasks > 0 || activities.any(waits) {
                 return false;
             }
         }

@@ -34,6 +34,9 @@ impl Run {
         if matching::is_of_command(event) {
             return self.match_command(event);
         }
+        if matching::is_invisible(event) {
+            return Ok(());
+        }
         match event.event_type() {
             EventType::WorkflowTaskScheduled
             | EventType::WorkflowTaskStarted
@@ -78,6 +81,7 @@ impl Run {
             if let Some(Event::WorkflowTaskStartedEventAttributes(found)) = &started.attributes {
                 state.info.history_size_bytes = found.history_size_bytes;
                 state.info.suggests_continue_as_new = found.suggest_continue_as_new;
+                state.target_version_changed = found.target_worker_deployment_version_changed;
             }
             state.info.history_length = started.event_id;
             if let Some(run_id) = self.random_seed.take() {

@@ -112,6 +112,11 @@ fn words(operation: &Operation) -> String {
         Kind::ChildStart { child } => format!("the start of child {child}"),
         Kind::SignalExternal => "a signal to another workflow".to_owned(),
         Kind::CancelExternal => "the cancellation of another workflow".to_owned(),
+        Kind::Nexus(nexus) => format!(
+            "Nexus operation `{}` of {} at endpoint {}",
+            nexus.operation, nexus.service, nexus.endpoint
+        ),
+        Kind::NexusStart { .. } => "the start of a Nexus operation".to_owned(),
     };
     let place = operation.place;
     let place = place.map_or_else(String::new, |place| format!(" ({place})"));

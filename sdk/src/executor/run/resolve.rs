@@ -18,7 +18,7 @@ fn all(payloads: &Option<Payloads>) -> Vec<Payload> {
     payloads.clone().unwrap_or_default().payloads
 }
 
-/// Returns the event that began the timer, activity or child that the event `end` ends.
+/// Returns the event that began the timer, activity, child or Nexus operation that the event `end` ends.
 fn start_event_id(end: &HistoryEvent) -> Option<i64> {
     use Event as E;
     match end.attributes.as_ref()? {
@@ -33,6 +33,10 @@ fn start_event_id(end: &HistoryEvent) -> Option<i64> {
         E::ChildWorkflowExecutionCanceledEventAttributes(end) => Some(end.initiated_event_id),
         E::ChildWorkflowExecutionTimedOutEventAttributes(end) => Some(end.initiated_event_id),
         E::ChildWorkflowExecutionTerminatedEventAttributes(end) => Some(end.initiated_event_id),
+        E::NexusOperationCompletedEventAttributes(end) => Some(end.scheduled_event_id),
+        E::NexusOperationFailedEventAttributes(end) => Some(end.scheduled_event_id),
+        E::NexusOperationCanceledEventAttributes(end) => Some(end.scheduled_event_id),
+        E::NexusOperationTimedOutEventAttributes(end) => Some(end.scheduled_event_id),
         _ => None,
     }
 }
@@ -62,6 +66,10 @@ impl Run {
                 Some(Event::StartChildWorkflowExecutionInitiatedEventAttributes(_)),
             ) => {
                 child.initiated_event_id = event.event_id;
+                true
+            }
+            (Kind::Nexus(nexus), Some(Event::NexusOperationScheduledEventAttributes(_))) => {
+                nexus.scheduled_event_id = event.event_id;
                 true
             }
             (Kind::Timer { .. }, Some(Event::TimerStartedEventAttributes(_)))
@@ -203,8 +211,8 @@ impl Run {
                 let why = cancel_failed(found.cause());
                 self.resolve_unless_child(found.initiated_event_id, Err(why));
             }
-            // The code does not need any other event.
-            _ => {}
+            Some(other) => self.resolve_nexus(other),
+            None => {}
         }
     }
 
@@ -272,7 +280,9 @@ impl Run {
             | Kind::LocalActivity { .. }
             | Kind::ChildStart { .. }
             | Kind::SignalExternal
-            | Kind::CancelExternal => None,
+            | Kind::CancelExternal
+            | Kind::Nexus(_)
+            | Kind::NexusStart { .. } => None,
         }
     }
 

@@ -88,6 +88,7 @@ async fn completed(
     #[expect(deprecated, reason = "Temporal's SDKs send the build id here, too")]
     let mut request = wire::RespondActivityTaskCompletedRequest {
         worker_version: worker.version_stamp(),
+        deployment_options: worker.deployment_options(),
         task_token: context.info().task_token.clone(),
         result: result.map(|payload| Payloads {
             payloads: vec![payload],
@@ -128,6 +129,7 @@ async fn failed(
     #[expect(deprecated, reason = "Temporal's SDKs send the build id here, too")]
     let mut request = wire::RespondActivityTaskFailedRequest {
         worker_version: worker.version_stamp(),
+        deployment_options: worker.deployment_options(),
         task_token: context.info().task_token.clone(),
         failure: Some(data.to_wire(failure)),
         identity: client.raw().identity().to_string(),
@@ -178,6 +180,7 @@ async fn canceled(
     #[expect(deprecated, reason = "Temporal's SDKs send the build id here, too")]
     let mut request = wire::RespondActivityTaskCanceledRequest {
         worker_version: worker.version_stamp(),
+        deployment_options: worker.deployment_options(),
         task_token: context.info().task_token.clone(),
         details,
         identity: client.raw().identity().to_string(),

@@ -1,4 +1,4 @@
-//! The sources of tasks: two queues for workflow tasks, and one for activities.
+//! The sources of tasks: two queues for workflow tasks, one for activities and one for Nexus tasks.
 
 use crate::client::Service;
 use crate::worker::Inner;
@@ -200,5 +200,55 @@ impl Source for ActivityTasks {
 
     fn begin(&self, inner: &Arc<Inner>, answer: Self::Answer, slot: Slot) {
         inner.run_activity(answer, Some(slot));
+    }
+}
+
+/// Requests to start or cancel Nexus operations.
+#[derive(Debug)]
+pub(super) struct NexusTasks;
+
+impl Source for NexusTasks {
+    type Answer = wire::PollNexusTaskQueueResponse;
+
+    fn kind(&self) -> Kind {
+        Kind::Nexus
+    }
+
+    fn slots<'a>(&self, inner: &'a Inner) -> &'a Slots {
+        &inner.nexus.slots
+    }
+
+    async fn poll(
+        &self,
+        inner: &Inner,
+        service: &mut Service,
+    ) -> Result<Response<Self::Answer>, Status> {
+        #[expect(deprecated, reason = "lists of pollers show this build id")]
+        let mut request = Request::new(wire::PollNexusTaskQueueRequest {
+            namespace: inner.client.raw().namespace().to_string(),
+            task_queue: Some(TaskQueue {
+                name: inner.task_queue.clone(),
+                kind: TaskQueueKind::Normal as i32,
+                ..Default::default()
+            }),
+            identity: inner.client.raw().identity().to_string(),
+            worker_version_capabilities: inner.version_capabilities(),
+            deployment_options: inner.deployment_options(),
+            ..Default::default()
+        });
+        request.set_timeout(POLL_LIMIT);
+        service.poll_nexus_task_queue(request).await
+    }
+
+    fn is_empty(answer: &Self::Answer) -> bool {
+        answer.task_token.is_empty()
+    }
+
+    fn scaling(answer: &Self::Answer) -> Option<&PollerScalingDecision> {
+        answer.poller_scaling_decision.as_ref()
+    }
+
+    fn begin(&self, inner: &Arc<Inner>, answer: Self::Answer, slot: Slot) {
+        inner.run_nexus_task(answer, slot);
     }
 }

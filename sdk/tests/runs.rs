@@ -15,5 +15,7 @@ mod interceptors;
 mod looks;
 #[path = "runs/messages.rs"]
 mod messages;
+#[path = "runs/nexus.rs"]
+mod nexus;
 #[path = "runs/played.rs"]
 mod played;

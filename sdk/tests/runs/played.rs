@@ -125,6 +125,11 @@ impl ScriptedRun {
         event_id
     }
 
+    /// Returns the history so far.
+    pub(crate) fn events(&self) -> Vec<HistoryEvent> {
+        self.events.clone()
+    }
+
     pub(crate) fn signal(&mut self, name: &str, input: impl Arguments) {
         let signaled = history::WorkflowExecutionSignaledEventAttributes {
             signal_name: name.to_string(),
@@ -273,6 +278,21 @@ fn type_of(attributes: &Event) -> EventType {
         Event::RequestCancelExternalWorkflowExecutionInitiatedEventAttributes(_) => {
             T::RequestCancelExternalWorkflowExecutionInitiated
         }
+        Event::NexusOperationScheduledEventAttributes(_) => T::NexusOperationScheduled,
+        Event::NexusOperationStartedEventAttributes(_) => T::NexusOperationStarted,
+        Event::NexusOperationCompletedEventAttributes(_) => T::NexusOperationCompleted,
+        Event::NexusOperationCancelRequestedEventAttributes(_) => T::NexusOperationCancelRequested,
+        Event::NexusOperationCancelRequestCompletedEventAttributes(_) => {
+            T::NexusOperationCancelRequestCompleted
+        }
+        Event::NexusOperationCancelRequestFailedEventAttributes(_) => {
+            T::NexusOperationCancelRequestFailed
+        }
+        Event::WorkflowExecutionPausedEventAttributes(_) => T::WorkflowExecutionPaused,
+        Event::WorkflowExecutionUnpausedEventAttributes(_) => T::WorkflowExecutionUnpaused,
+        Event::WorkflowExecutionOptionsUpdatedEventAttributes(_) => {
+            T::WorkflowExecutionOptionsUpdated
+        }
         other => panic!("no test has {other:?}"),
     }
 }
@@ -334,6 +354,29 @@ fn event_of(command: &Command, messages: &[Message]) -> Event {
                 .get_or_insert_default()
                 .workflow_id = given.workflow_id;
             Event::RequestCancelExternalWorkflowExecutionInitiatedEventAttributes(initiated)
+        }
+        other => nexus_event_of(other),
+    }
+}
+
+fn nexus_event_of(command: Given) -> Event {
+    match command {
+        Given::ScheduleNexusOperationCommandAttributes(given) => {
+            Event::NexusOperationScheduledEventAttributes(
+                history::NexusOperationScheduledEventAttributes {
+                    service: given.service,
+                    operation: given.operation,
+                    ..Default::default()
+                },
+            )
+        }
+        Given::RequestCancelNexusOperationCommandAttributes(given) => {
+            Event::NexusOperationCancelRequestedEventAttributes(
+                history::NexusOperationCancelRequestedEventAttributes {
+                    scheduled_event_id: given.scheduled_event_id,
+                    ..Default::default()
+                },
+            )
         }
         last => last_event_of(last),
     }

@@ -58,7 +58,7 @@ func (p *program) complain(format string, args ...any) {
 func main() {
 	logger := slog.New(slog.NewTextHandler(os.Stderr, &slog.HandlerOptions{Level: slog.LevelWarn}))
 	if len(os.Args) > 1 {
-		programs := map[string]func(log.Logger) (string, error){"connect": connect, "dev-server": devServer}
+		programs := map[string]func(log.Logger) (string, error){"connect": connect, "dev-server": devServer, "nexus-peer": nexusPeer}
 		report(programs[os.Args[1]](log.NewStructuredLogger(logger)))
 		return
 	}

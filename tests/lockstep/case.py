@@ -6,6 +6,8 @@ from dataclasses import dataclass, field
 
 import play_activity
 import play_client
+import play_deployment
+import play_nexus
 import play_schedule
 import play_worker
 from compare import Difference, Pair
@@ -23,6 +25,8 @@ PLAYERS: dict[str, Callable[[Side, Step, str], Answer]] = {
     **play_worker.STEPS,
     **play_activity.STEPS,
     **play_schedule.STEPS,
+    **play_deployment.STEPS,
+    **play_nexus.STEPS,
 }
 # These steps and commands change only the workflow that they name, and have done so when they return.
 LOCAL = (
@@ -48,7 +52,10 @@ LOCAL = (
     "accept",
     "answer",
     "reject",
+    "nexus_poll",
 )
+# These steps change records, as does any step that sets an override.
+ON_RECORDS = ("dep_", "join", "endpoint_")
 # A step ends when nothing has changed for this long, times the slowness of the play:
 QUIET_S = 0.02  # if the sides agree
 HIDDEN_S = 0.15  # if they agree, but a running workflow task may hide new events
@@ -95,6 +102,7 @@ class Case:
             for workflow, sticky in side.sticky.items():
                 if sticky in ("live", "soon"):
                     play_worker.show_presence(side, workflow)
+        self.pace.found = None
         label = f"step{len(self.scene.steps)}"
         # Steadfast goes first and is faster. So it shows the state that Temporal still has to reach.
         right, left = (PLAYERS[step.op](side, step, label) for side in (self.right, self.left))
@@ -109,14 +117,17 @@ class Case:
     def settle(self, step: Step, left: Answer, right: Answer) -> tuple[list[Difference], set[Known]]:
         """Waits until the sides agree and rest, or until they have differed for long enough."""
         is_local = all(str(part).startswith(LOCAL) for part in (step, *step.commands))
+        on_records = step.op.startswith(ON_RECORDS) or bool(step["pin"])
         began = changed = time.monotonic()
         while True:
             looked = time.monotonic()
             if self.left.refresh(step, not is_local) | self.right.refresh(step, not is_local):
                 changed = looked
+            if on_records and self.left.refresh_records() | self.right.refresh_records():
+                changed = looked
             faults, known = explain(self.scene, self.pair.differences(step.op, step.name, left, right))
             if faults or self.is_busy():
-                is_local, wait = False, PATIENCE_S
+                is_local, on_records, wait = False, True, PATIENCE_S
             elif any(one.ends for one in known):
                 wait = KNOWN_S
             elif is_local:

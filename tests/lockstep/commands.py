@@ -46,7 +46,9 @@ def command(side: Side, workflow: str, step: Step, label: str) -> Fields:
         return {
             "command_type": "COMMAND_TYPE_" + kind.upper(),
             kind + "_command_attributes": fields,
-            "user_metadata": dict(summary=payload(label)) if step.op in ("activity", "timer", "child") else None,
+            "user_metadata": dict(summary=payload(label))
+            if step.op in ("activity", "timer", "child", "nexus")
+            else None,
         }
 
     data, name = payloads(label), step.name
@@ -86,7 +88,28 @@ def command(side: Side, workflow: str, step: Step, label: str) -> Fields:
                 "continue_as_new_workflow_execution",
                 **options.run_options(side, workflow, step, label),
                 backoff_start_interval=LONG if step["wait"] else None,
+                initial_versioning_behavior=enum("CONTINUE_AS_NEW_VERSIONING_BEHAVIOR", step["onto"]),
             )
+        case "nexus":
+            limits = {step["long"]: 2 * LONG, step["limit"]: SHORT, step["soon"]: side.pace.soon}
+            return make(
+                "schedule_nexus_operation",
+                endpoint=side.plain_prefix + (step["endpoint"] or "e"),
+                service="S",
+                operation=name,
+                input=payload(label),
+                nexus_header={step["header"]: label} if step["header"] else None,
+                schedule_to_close_timeout=limits.get("all"),
+                schedule_to_start_timeout=limits.get("queue"),
+                start_to_close_timeout=limits.get("try"),
+            )
+        case "cancel_nexus":
+            scheduled = [
+                event.event_id
+                for event in side.run(workflow).events
+                if event.nexus_operation_scheduled_event_attributes.operation == name
+            ]
+            return make("request_cancel_nexus_operation", scheduled_event_id=max(scheduled, default=1))
         case "finish":
             return make("complete_workflow_execution", result=None if step["empty"] else data)
         case "fail":

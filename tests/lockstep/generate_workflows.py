@@ -233,3 +233,21 @@ class Workflows(Generator):
         ):
             del command.args["reuse"]  # The end of the old run would race with the start of the new one.
         return [command]
+
+
+class Pauses(Workflows):
+    """Workflows that an operator pauses now and then."""
+
+    options = dict(OPTIONS, pause=dict(request="p1", run="1"), unpause=dict(request="p1", run="1"))
+    length = 30
+
+    def __init__(self, seed: int, side: Side) -> None:
+        super().__init__(seed, side)
+        self.themes -= {"time-outs"}
+
+    def client_calls(self, name: str) -> list[Choice]:
+        is_paused = self.side.run(name).is_paused
+        own: list[Choice] = [(0.5 if is_paused else 3, "pause", ""), (3 if is_paused else 0.3, "unpause", "")]
+        # A refused call makes Temporal forget open updates.
+        is_careful = self.side.is_closing(name) or self.side.unanswered("update", "update_start")
+        return super().client_calls(name) + ([] if is_careful else own)

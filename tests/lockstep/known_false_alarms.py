@@ -118,7 +118,19 @@ def forgot_that_update_was_sent(scene: Scene, difference: Difference) -> bool:
     return False
 
 
+def names_new_routing(scene: Scene, difference: Difference) -> bool:
+    """Temporal's answer has the values of the request."""
+    deployment, build = scene.step.name[0], scene.step.name[1:]
+    values = (f"{deployment}.{build}", deployment, build) if build else ("__unversioned__",)
+    return difference.left in (*values, f"{scene.step['share']}.0", "-")
+
+
 ALL = [
+    false_alarm(
+        "Temporal makes a change of the routing twice, and returns the new routing as the previous one",
+        r"dep_(current|ramp)\.previous_\S+ = .*",
+        names_new_routing,
+    ),
     false_alarm(
         "the time-out of a workflow task has jitter from the fourth attempt on",
         r"WORKFLOW_TASK_SCHEDULED\.start_to_close_timeout = .*",
@@ -126,7 +138,7 @@ ALL = [
     ),
     false_alarm(
         "Temporal shows no worker, or the last one, in a task that it has not stored",
-        r"WORKFLOW_TASK_STARTED\.identity = (-|tester) / worker",
+        r"WORKFLOW_TASK_STARTED\.identity = (-|tester|worker\S*) / worker\S*",
         is_not_stored,
     ),
     false_alarm(

@@ -15,7 +15,6 @@ UUID = re.compile(r"[0-9a-f]{8}(?:-[0-9a-f]{4}){3}-[0-9a-f]{12}(?::\d+:\d+)?")
 # These fields vary between two namespaces of one Temporal, or are its own bookkeeping.
 IGNORED = {
     "task_id",
-    "version",
     "history_size_bytes",
     "state_transition_count",
     "execution_duration",
@@ -31,6 +30,10 @@ IGNORED = {
 }
 # Each server makes up this id when it hands out a task.
 DISPATCH_ID = "TaskStartedEventAttributes.request_id"
+# The version of an event belongs to Temporal's replication between clusters.
+EVENT_VERSION = "HistoryEvent.version"
+# Only the server that wrote these headers of a callback reads them.
+OPAQUE_HEADERS = ("temporal-callback-token", "source")
 TWO_YEARS_S = 2 * 365 * 86400
 
 
@@ -52,7 +55,8 @@ class Normaliser:
         self.labels = {run_id: label for label, run_id, _ in side.views()}
 
     def text(self, value: object) -> str:
-        text = str(value).replace(self.side.prefix, "").replace(self.side.namespace, "<ns>")
+        text = str(value).replace(self.side.prefix, "").replace(self.side.plain_prefix, "")
+        text = text.replace(self.side.namespace, "<ns>")
         return UUID.sub(lambda found: self.labels.get(found[0], "<uuid>"), text) if "-" in text else text
 
     def leaves(self, value: Message, path: str = "") -> Iterator[tuple[str, str]]:
@@ -79,13 +83,13 @@ class Normaliser:
 
     def fields(self, message: Message, path: str) -> Iterator[tuple[str, str]]:
         for field, value in message.ListFields():
-            if field.name in IGNORED or field.full_name.endswith(DISPATCH_ID):
+            if field.name in IGNORED or field.full_name.endswith((DISPATCH_ID, EVENT_VERSION)):
                 continue
             at = path if field.name.endswith("_event_attributes") else f"{path}.{field.name}"
             if field.is_repeated:
                 for key, item in value.items() if hasattr(value, "items") else enumerate(value):
                     name = "<id>" if field.name == "queries" else self.text(key)
-                    yield from self.leaves(item, f"{at}[{name}]")
+                    yield from self.leaves("<opaque>" if key in OPAQUE_HEADERS else item, f"{at}[{name}]")
             elif field.enum_type:
                 yield at, getattr(field.enum_type.values_by_number.get(value), "name", str(value))
             else:

@@ -34,6 +34,32 @@ def priority(step: Step) -> Fields | None:
     return dict(priority_key=int(step["priority"])) if step["priority"] else None
 
 
+def version(side: Side, name: str) -> Fields:
+    """`d1` is build 1 of the deployment `d`."""
+    return dict(deployment_name=side.plain_prefix + name[0], build_id=name[1:])
+
+
+def worker(side: Side, name: str) -> Fields:
+    """Returns the fields by which a worker of this version is known. Without a version, it needs none."""
+    if name in ("", "none"):
+        return {}
+    options = dict(version(side, name), worker_versioning_mode="WORKER_VERSIONING_MODE_VERSIONED")
+    return dict(identity=f"worker-{name}", deployment_options=options)
+
+
+def override(side: Side, step: Step) -> Fields | None:
+    """`form` chooses the deprecated fields, or both forms at once."""
+    if step["pin"] in ("", "none"):
+        return None
+    new: Fields = dict(auto_upgrade=True)
+    old = dict(behavior="VERSIONING_BEHAVIOR_AUTO_UPGRADE")
+    if step["pin"] != "auto":
+        pinned = version(side, step["pin"])
+        new = dict(pinned=dict(behavior="PINNED_OVERRIDE_BEHAVIOR_PINNED", version=pinned))
+        old = dict(behavior="VERSIONING_BEHAVIOR_PINNED", pinned_version=".".join(pinned.values()))
+    return {"": new, "old": old, "both": new | old}[step["form"]]
+
+
 def failure(step: Step, label: str) -> Fields:
     info = dict(
         type="Final" if step["final"] == "type" else "Other",

@@ -1,6 +1,7 @@
 """The calls about activities. A step with an `id` means an activity of a workflow, any other a standalone one."""
 
 from options import LONG, SHORT, activity_options, enum, failure, payload, payloads, search_attributes
+from polls import take_task
 from server import Answer, Fields
 from side import Side, Waiting
 from steps import Step
@@ -16,9 +17,16 @@ def poll(side: Side, step: Step, _label: str) -> Answer:
     standalone = side.activity(step.name)
     if not (standalone.is_ready if standalone else step["id"] in side.run(step.name).ready_activities()):
         return None
-    call = side.begin("PollActivityTaskQueue", task_queue=side.queue(step.name + step["id"]))
-    answer = call.answer(4 * side.pace.slowness)
-    call.future.cancel()
+    queue = step.name + step["id"]
+    if side.workers or side.run(step.name).is_paused:
+        polls = [(version, side.queue(queue)) for version in ["", *side.workers.get(queue, ())]]
+        _, answer = take_task(side, "PollActivityTaskQueue", polls)
+        if answer is None:
+            return None
+    else:
+        call = side.begin("PollActivityTaskQueue", task_queue=side.queue(queue))
+        answer = call.answer(4 * side.pace.slowness)
+        call.future.cancel()
     side.activity_tokens[step.name, step["id"]] = getattr(answer, "task_token", b"")
     return answer
 

@@ -2,7 +2,7 @@
 
 import time
 
-from options import LONG, enum, payload, payloads, start_options
+from options import LONG, enum, override, payload, payloads, start_options
 from server import CALL_LIMIT_S, Answer, Fields, Refusal
 from side import Side, Waiting
 from steps import Step
@@ -16,6 +16,7 @@ def start_fields(side: Side, step: Step, label: str) -> Fields:
         identity="tester",
         workflow_start_delay=LONG if step["wait"] == "delay" else None,
         workflow_id_conflict_policy=enum("WORKFLOW_ID_CONFLICT_POLICY", step["conflict"]),
+        versioning_override=override(side, step),
     )
 
 
@@ -98,6 +99,22 @@ def query(side: Side, step: Step, label: str) -> None:
     side.pace.pause()
 
 
+def new_options(side: Side, step: Step) -> Fields:
+    return dict(
+        workflow_execution_options=dict(versioning_override=override(side, step)),
+        update_mask=dict(paths=["versioning_override"]),
+    )
+
+
+def set_options(side: Side, step: Step, _label: str) -> Answer:
+    return side.call("UpdateWorkflowExecutionOptions", workflow_execution=side.target(step), **new_options(side, step))
+
+
+def pause(side: Side, step: Step, label: str) -> Answer:
+    method = step.op.capitalize() + "WorkflowExecution"
+    return side.call(method, **side.target(step), reason=label, request_id=step["request"] or label)
+
+
 def reset(side: Side, step: Step, label: str) -> Answer:
     ends = [step["to"]] if step["to"] else ["COMPLETED", "FAILED", "TIMED_OUT"]
     points = [
@@ -116,6 +133,7 @@ def reset(side: Side, step: Step, label: str) -> Answer:
         reset_reapply_exclude_types=[
             enum("RESET_REAPPLY_EXCLUDE_TYPE", kind) for kind in step["skip"].split(",") if kind
         ],
+        post_reset_operations=[dict(update_workflow_options=new_options(side, step))] if step["pin"] else [],
     )
     if not isinstance(answer, Refusal):
         side.read_run(step.name, answer.run_id)  # A waiting update-with-start may replace the new run at once.
@@ -132,4 +150,7 @@ STEPS = dict(
     update_start=update,
     query=query,
     reset=reset,
+    options=set_options,
+    pause=pause,
+    unpause=pause,
 )

@@ -3,7 +3,8 @@
 import time
 
 from commands import command, message, offered_updates
-from options import LONG, failure, payloads
+from options import LONG, enum, failure, payloads, worker
+from polls import take_task
 from server import Answer, Fields, Refusal
 from side import Side
 from steps import Step
@@ -17,7 +18,7 @@ def sticky_queue(side: Side, workflow: str, state: str = "live") -> Fields:
     """Nobody ever polls the queue of a worker that is `gone`."""
     normal = side.prefix + workflow
     return dict(
-        name=f"{normal}-sticky-{'gone' if state == 'gone' else 'live'}",
+        name=f"{normal}{side.taker.get(workflow, '')}-sticky-{'gone' if state == 'gone' else 'live'}",
         kind="TASK_QUEUE_KIND_STICKY",
         normal_name=normal,
     )
@@ -28,7 +29,8 @@ def show_presence(side: Side, workflow: str) -> None:
     is_due = time.time() > side.sticky_polled.get(workflow, 0) + STICKY_POLL_INTERVAL_S
     run = side.run(workflow)
     if is_due and not run.has_task and not (run.is_idle and side.unanswered("query")):
-        call = side.begin("PollWorkflowTaskQueue", task_queue=sticky_queue(side, workflow))
+        own = worker(side, side.taker.get(workflow, ""))
+        call = side.begin("PollWorkflowTaskQueue", task_queue=sticky_queue(side, workflow), **own)
         side.sticky_polled[workflow] = call.began
         while call.answer(0.02) is None and time.time() < call.began + side.pace.slowness:
             described = side.call("DescribeTaskQueue", task_queue=sticky_queue(side, workflow))
@@ -38,8 +40,30 @@ def show_presence(side: Side, workflow: str) -> None:
         side.pace.pause()
 
 
+def note_taker(side: Side, workflow: str, version: str) -> None:
+    """The worker of another version has another sticky queue."""
+    if version != side.taker.get(workflow, ""):
+        side.taker[workflow] = version
+        side.sticky.pop(workflow, None)
+        side.sticky_polled.pop(workflow, None)
+
+
+def take_with_versions(side: Side, workflow: str) -> Answer:
+    """Lets all workers of the queue poll. The identity in the task's last event shows which one got it."""
+    last = side.taker.get(workflow, "")
+    polls = [(version, side.queue(workflow)) for version in ["", *side.workers.get(workflow, ())]]
+    if workflow in side.sticky_polled:
+        polls.append((last, sticky_queue(side, workflow)))
+    version, task = take_task(side, "PollWorkflowTaskQueue", polls)
+    if getattr(task, "started_event_id", 0):
+        note_taker(side, workflow, version)
+    return task
+
+
 def take(side: Side, workflow: str, expect_sticky: bool) -> Answer:
     """Polls the likely queue, and later also the other. The task's first event shows which one it came from."""
+    if side.workers:
+        return take_with_versions(side, workflow)
     queues = [side.queue(workflow)]
     if workflow in side.sticky_polled:
         queues.insert(0 if expect_sticky else 1, sticky_queue(side, workflow))
@@ -92,8 +116,11 @@ def complete(side: Side, step: Step, label: str) -> Answer:
     parts = [
         part for part in step.commands if part.op not in ("accept", "reject") or part.name in offered_updates(task)
     ]
+    own = worker(side, step["as"] or side.taker.get(step.name, ""))
     answer = side.call(
         "RespondWorkflowTaskCompleted",
+        **own,
+        versioning_behavior=enum("VERSIONING_BEHAVIOR", step["mode"]) if own else None,
         task_token=task.task_token,
         commands=[command(side, step.name, part, label) for part in parts if part.op != "reject"],
         messages=[message(task, part, label) for part in parts if part.op in ("accept", "reject", "answer")],

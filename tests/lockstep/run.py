@@ -11,14 +11,23 @@ from pathlib import Path
 from case import Case, Result, Source
 from filters import Filters
 from generate import Activities, Generator, Schedules
-from generate_workflows import Workflows
+from generate_deployments import Deployments
+from generate_nexus import Nexus
+from generate_workflows import Pauses, Workflows
 from known import unlisted
 from scene import Known, Sort
 from server import Server
 from shrink import shrink
 from steps import parse_list, show_list
 
-GENERATORS: dict[str, type[Generator]] = {"workflows": Workflows, "activities": Activities, "schedules": Schedules}
+GENERATORS: dict[str, type[Generator]] = {
+    "workflows": Workflows,
+    "activities": Activities,
+    "schedules": Schedules,
+    "deployments": Deployments,
+    "nexus": Nexus,
+    "pauses": Pauses,
+}
 AREAS = [*GENERATORS, "filters"]
 # Some effects show in no call, so a step can overtake them. A difference counts if slower plays differ too.
 SLOWNESS = (1, 3, 6)

@@ -61,27 +61,29 @@ class Server:
         options = [("grpc.enable_http_proxy", 0), ("grpc.max_reconnect_backoff_ms", 500)]
         self.channel = grpc.insecure_channel(address, options)
         self.stub = service.WorkflowServiceStub(self.channel)
+        self.operator = operator.OperatorServiceStub(self.channel)
 
     def request(self, method: str, fields: Fields) -> Message:
         request = getattr(service, method + "Request")(**{"namespace": self.namespace, **fields})
-        if hasattr(request, "identity"):
+        if hasattr(request, "identity") and not request.identity:
             request.identity = "worker" if "Task" in method else "tester"
         return request
 
-    def call(self, method: str, **fields: object) -> Message:
+    def call(self, method: str, /, **fields: object) -> Message:
         return outcome(lambda: getattr(self.stub, method)(self.request(method, fields), timeout=CALL_LIMIT_S))
 
     def begin(self, method: str, **fields: object) -> OpenCall:
         return OpenCall(getattr(self.stub, method).future(self.request(method, fields), timeout=OPEN_CALL_LIMIT_S))
 
+    def operate(self, method: str, **fields: object) -> Message:
+        request = getattr(operator, method + "Request")(**fields)
+        return outcome(lambda: getattr(self.operator, method)(request, timeout=CALL_LIMIT_S))
+
     def prepare(self) -> None:
         """Waits for the server, and creates the namespace and its search attribute."""
-        attribute = operator.AddSearchAttributesRequest(
-            namespace=self.namespace, search_attributes={ATTRIBUTE: IndexedValueType.INDEXED_VALUE_TYPE_KEYWORD}
-        )
-        add = operator.OperatorServiceStub(self.channel).AddSearchAttributes
+        attributes = {ATTRIBUTE: IndexedValueType.INDEXED_VALUE_TYPE_KEYWORD}
         self.insist(lambda: self.call("RegisterNamespace", workflow_execution_retention_period=timedelta(days=1)))
-        self.insist(lambda: outcome(lambda: add(attribute, timeout=CALL_LIMIT_S)))
+        self.insist(lambda: self.operate("AddSearchAttributes", namespace=self.namespace, search_attributes=attributes))
         # Temporal caches namespaces.
         self.insist(lambda: self.call("CountWorkflowExecutions", query=f"{ATTRIBUTE} = 'known'"))
 

@@ -2,14 +2,15 @@
 
 import time
 import uuid
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from dataclasses import dataclass, field
 from datetime import timedelta
 from typing import NamedTuple
 
+from ramp import new_prefix
 from server import Fields, Message, OpenCall, Refusal, Server
 from steps import Step
-from views import NO_RUN, Activity, Run, Schedule, View, is_near, seconds
+from views import AT_ONCE, NO_RUN, Activity, Record, Run, Schedule, View, is_near, seconds
 
 
 @dataclass
@@ -18,6 +19,8 @@ class Pace:
 
     slowness: int
     due: dict[str, int] = field(default_factory=dict)
+    # Whether the polls of the current step got a task from the side that went first.
+    found: bool | None = None
 
     @property
     def soon(self) -> timedelta:
@@ -41,8 +44,11 @@ class Waiting(NamedTuple):
 class Side:
     def __init__(self, server: Server, pace: Pace) -> None:
         self.namespace, self.call, self.begin = server.namespace, server.call, server.begin
+        self.operate = server.operate
         self.pace = pace
-        self.prefix = uuid.uuid4().hex[:10] + "."
+        self.prefix = new_prefix()
+        # The names of deployments and endpoints must not contain a dot.
+        self.plain_prefix = f"n{uuid.uuid4().hex[:10]}-"
         # By name and then by run id, oldest first.
         self.workflows: dict[str, dict[str, Run]] = {}
         self.activities: dict[str, dict[str, Activity]] = {}
@@ -56,6 +62,21 @@ class Side:
         # By workflow: the `sticky` option of its last task, and the last poll of its sticky queue.
         self.sticky: dict[str, str] = {}
         self.sticky_polled: dict[str, float] = {}
+        # Deployments, versions, the routing of queues and endpoints, by label. A reader returns None for a missing one.
+        self.readers: dict[str, Callable[[], Record | None]] = {}
+        self.records: dict[str, Record] = {}
+        # By queue: the versions that poll it, such as `d1`. By workflow: the version that took its last task.
+        self.workers: dict[str, list[str]] = {}
+        self.taker: dict[str, str] = {}
+        # By deployment: its conflict tokens, oldest first.
+        self.conflict_tokens: dict[str, list[bytes]] = {}
+        # By name: the last known state of an endpoint, also after its deletion.
+        self.endpoints: dict[str, Message] = {}
+        # Nexus tasks that came before their step, by what they ask for.
+        self.early_nexus_tasks: dict[str, Message] = {}
+        # By workflow and operation: the task that awaits an answer, and the last request to start.
+        self.nexus_tasks: dict[tuple[str, str], Message] = {}
+        self.nexus_starts: dict[tuple[str, str], Message] = {}
 
     def watch(self, workflow: str) -> str:
         """Adds a workflow to those that are compared, and returns its id."""
@@ -99,6 +120,7 @@ class Side:
                 for number, run_id in enumerate(runs, 1):
                     yield f"{name}#{number}", run_id, runs[run_id]
         yield from ((name, "", schedule) for name, schedule in self.schedules.items() if schedule)
+        yield from ((label, "", record) for label, record in self.records.items())
 
     def deadline(self) -> float | None:
         """Returns the next time at which the server acts by itself, if that is near."""
@@ -107,6 +129,9 @@ class Side:
             run = self.run(workflow)
             if sticky == "soon" and run.has_task and "sticky" in run.task_queue():
                 times.append(seconds(run.task.scheduled_time) + self.pace.soon.seconds)
+        if draining := {record.draining for record in self.records.values()} - {""}:
+            pinned = {run.pinned_version for runs in self.workflows.values() for run in runs.values()}
+            times += [AT_ONCE] * bool(draining - pinned)
         return min(filter(is_near, times), default=None)
 
     def refresh(self, step: Step, everything: bool) -> bool:
@@ -121,9 +146,19 @@ class Side:
             if (everything and not is_over) or name == step.name:
                 self.read_run(name, "")
                 for run_id in list(runs)[:-1]:
-                    if runs[run_id].is_open or (step.op, step.name) == ("reset", name):
+                    if runs[run_id].is_open or runs[run_id].is_calling_back or (step.op, step.name) == ("reset", name):
                         self.read_run(name, run_id)
         return before != list(self.views())
+
+    def refresh_records(self) -> bool:
+        """Reads all records again. Returns whether one has changed."""
+        before = {label: record.described for label, record in self.records.items()}
+        for label, read in self.readers.items():
+            if not (record := read()):
+                self.records.pop(label, None)
+            elif record.described != before.get(label):
+                self.records[label] = record
+        return before != {label: record.described for label, record in self.records.items()}
 
     def read_run(self, name: str, run_id: str) -> None:
         described = self.call(
@@ -134,6 +169,8 @@ class Side:
             return
         described.pending_activities.sort(key=lambda activity: activity.activity_id)
         described.pending_children.sort(key=lambda child: child.initiated_id)
+        described.pending_nexus_operations.sort(key=lambda operation: operation.scheduled_event_id)
+        described.callbacks.sort(key=lambda callback: seconds(callback.registration_time))
         execution, runs = described.workflow_execution_info.execution, self.workflows[name]
         if runs.get(execution.run_id, NO_RUN).described != described:
             page = self.call("GetWorkflowExecutionHistory", execution=execution)  # A case fits in one page.
@@ -170,3 +207,5 @@ class Side:
         for name in self.workflows:
             if self.run(name).is_open:
                 self.call("TerminateWorkflowExecution", workflow_execution=dict(workflow_id=self.prefix + name))
+        for endpoint in self.endpoints.values():
+            self.operate("DeleteNexusEndpoint", id=endpoint.id, version=endpoint.version)

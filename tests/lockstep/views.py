@@ -11,6 +11,11 @@ from temporalio.api.workflowservice.v1 import DescribeWorkflowExecutionResponse
 # Values in the enums for the states of runs, tasks and activities.
 RUNNING = SCHEDULED = 1
 STARTED = 2
+PAUSED = 8
+# Values in the enums for Nexus operations, their cancellations, and callbacks.
+BACKING_OFF = 2
+OPERATION_STARTED = 3
+CALLBACK_UNDER_WAY = (2, 3)
 KINDS = {number: name.removeprefix("EVENT_TYPE_") for name, number in EventType.items()}
 # No case waits for a time that is further away.
 NEAR_S = 45
@@ -64,6 +69,22 @@ class View:
     def deadlines(self) -> Iterator[float]:
         """Yields the times at which the server changes this view by itself."""
         raise NotImplementedError
+
+
+@dataclass(eq=False)
+class Record(View):
+    """A deployment, a version, the routing of a queue or an endpoint."""
+
+    kind: str = ""
+    # The name of a version that drains, as search attributes spell it.
+    draining: str = ""
+
+    @property
+    def title(self) -> str:
+        return self.kind
+
+    def deadlines(self) -> Iterator[float]:
+        yield from ()
 
 
 class Schedule(View):
@@ -120,7 +141,28 @@ class Run(View):
 
     @property
     def is_open(self) -> bool:
-        return bool(self.info.status == RUNNING)
+        return self.info.status in (RUNNING, PAUSED)
+
+    @property
+    def is_paused(self) -> bool:
+        return bool(self.info.status == PAUSED)
+
+    @property
+    def is_calling_back(self) -> bool:
+        return any(callback.state in CALLBACK_UNDER_WAY for callback in self.described.callbacks)
+
+    @property
+    def pinned_version(self) -> str:
+        """Returns the version whose drainage this run holds up."""
+        fields = {
+            key: value.data.decode().strip('"') for key, value in self.info.search_attributes.indexed_fields.items()
+        }
+        is_pinned = self.is_open and fields.get("TemporalWorkflowVersioningBehavior") == "Pinned"
+        return fields.get("TemporalWorkerDeploymentVersion", "") if is_pinned else ""
+
+    def operations(self) -> dict[str, Message]:
+        """Returns the pending Nexus operations by name."""
+        return {one.operation: one for one in self.described.pending_nexus_operations if self.is_open}
 
     @property
     def has_task(self) -> bool:
@@ -171,16 +213,33 @@ class Run(View):
                 items = {name: first for name, first in items.items() if first not in ended}
         return items
 
+    def operation_deadlines(self) -> Iterator[float]:
+        for one in self.described.pending_nexus_operations:
+            if BACKING_OFF in (one.state, one.cancellation_info.state):
+                yield AT_ONCE
+            ends = list(after(one.scheduled_time, one.schedule_to_close_timeout))
+            if one.state != OPERATION_STARTED:
+                # A time-out also cuts the request short, so no step fits before it.
+                ends += after(one.scheduled_time, one.schedule_to_start_timeout)
+                ends = [AT_ONCE for end in ends if is_near(end)]
+            yield from ends
+            for event in self.events:
+                if event.nexus_operation_started_event_attributes.scheduled_event_id == one.scheduled_event_id:
+                    yield from after(event.event_time, one.start_to_close_timeout)
+
     def deadlines(self) -> Iterator[float]:
+        if self.is_calling_back:
+            yield AT_ONCE
         if not self.is_open or not self.events:
             return
+        yield from self.operation_deadlines()
         more = self.described.workflow_extended_info
         yield from (
             seconds(end) for end in (more.run_expiration_time, more.execution_expiration_time) if end.seconds > 0
         )
         yield from (AT_ONCE for child in self.described.pending_children if not child.run_id)
         for activity in self.described.pending_activities:
-            if not activity.paused:
+            if not activity.paused and not self.is_paused:
                 since = (
                     None
                     if activity.last_started_time.seconds > 0 and activity.state != SCHEDULED
@@ -193,6 +252,8 @@ class Run(View):
         elif self.task.state == SCHEDULED:
             if self.has_speculative_task and "sticky" not in self.task_queue():
                 yield seconds(self.task.scheduled_time) + SPECULATIVE_TASK_S
+        elif self.is_paused:
+            return
         elif not self.task_queue():
             yield seconds(self.info.execution_time)
         elif kind_of(last).endswith("INITIATED"):

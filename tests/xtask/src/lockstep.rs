@@ -15,8 +15,15 @@ const USUAL_SEEDS: &str = "1..100";
 /// Seeds that pass on a busy machine too.
 const STABLE_SEEDS: &str = "1..8";
 
-/// Cases start one workflow id many times a second.
-const NO_REUSE_INTERVAL: &str = r#"history.workflowIdReuseMinimalInterval="0s""#;
+const AREAS: [&str; 7] = [
+    "workflows",
+    "activities",
+    "schedules",
+    "filters",
+    "deployments",
+    "nexus",
+    "pauses",
+];
 
 /// The cases to play.
 #[derive(Debug, clap::Args)]
@@ -31,7 +38,7 @@ pub(crate) struct LockstepArgs {
     #[arg(long, conflicts_with = "seeds")]
     stable: bool,
     /// Play only this part of each seed; repeatable
-    #[arg(long, value_parser = ["workflows", "activities", "schedules", "filters"])]
+    #[arg(long, value_parser = AREAS)]
     area: Vec<String>,
     /// Play this many cases at a time
     #[arg(long, default_value_t = 12, value_parser = clap::value_parser!(u16).range(1..))]
@@ -65,10 +72,13 @@ pub(crate) fn run(args: &LockstepArgs) -> Result<ExitCode, String> {
     }
     let (_server, left) =
         start_temporal(&temporal).map_err(|error| format!("the Temporal server: {error}"))?;
+    let settings = settings("both.conf").map_err(|error| format!("both.conf: {error}"))?;
+    let mut options = vec!["--nodes", "1"];
+    options.extend(settings.iter().map(String::as_str));
     let node = Cluster::with_options(
         given.unwrap_or_else(|| target_dir().join("debug/steadfast")),
         target_dir().join(format!("lockstep-{}", std::process::id())),
-        &["--nodes", "1", "--dynamic-config-value", NO_REUSE_INTERVAL],
+        &options,
     )?;
     let mut tester = tester(args);
     tester.args(["--left", &left, "--right", &node.addresses()]);
@@ -79,6 +89,14 @@ pub(crate) fn run(args: &LockstepArgs) -> Result<ExitCode, String> {
     }
 }
 
+/// Returns the options that set the dynamic configuration of a file.
+fn settings(file: &str) -> io::Result<Vec<String>> {
+    let text = fs::read_to_string(root().join("tests/lockstep").join(file))?;
+    let is_setting = |line: &&str| !line.is_empty() && !line.starts_with('#');
+    let option = |line| format!("--dynamic-config-value={line}");
+    Ok(text.lines().filter(is_setting).map(option).collect())
+}
+
 /// Starts the server and returns its address. The tester waits until it serves.
 fn start_temporal(program: &Path) -> io::Result<(Process, String)> {
     let port = free_ports(1)?[0].to_string();
@@ -86,13 +104,10 @@ fn start_temporal(program: &Path) -> io::Result<(Process, String)> {
     command
         .args(["server", "start-dev", "--headless", "--log-level", "error"])
         .args(["--ip", "127.0.0.1", "--port", &port])
+        .args(settings("both.conf")?)
+        .args(settings("temporal.conf")?)
         // Go's collector then takes less CPU time.
         .envs([("GOGC", "400"), ("GOMEMLIMIT", "2GiB")]);
-    let settings = fs::read_to_string(root().join("tests/lockstep/temporal.conf"))?;
-    let is_setting = |line: &&str| !line.is_empty() && !line.starts_with('#');
-    for setting in settings.lines().filter(is_setting) {
-        command.args(["--dynamic-config-value", setting]);
-    }
     let logs = target_dir().join("xtask");
     fs::create_dir_all(&logs)?;
     let log = File::create(logs.join("lockstep_temporal.txt"))?;

@@ -13,6 +13,14 @@ const QUEUE: &str = "everything";
 /// The program gives its workflows a minute to end, and then checks the results of their children.
 const END_LIMIT: Duration = Duration::from_secs(100);
 
+/// The options of nodes for the programs `teams`, which pause workflows and wait for drainage.
+pub const TEAM_OPTIONS: [&str; 4] = [
+    "--dynamic-config-value=frontend.WorkflowPauseEnabled=true",
+    r#"--dynamic-config-value=matching.wv.VersionDrainageStatusVisibilityGracePeriod="1s""#,
+    r#"--dynamic-config-value=matching.wv.VersionDrainageStatusRefreshInterval="1s""#,
+    r#"--dynamic-config-value=history.workflowIdReuseMinimalInterval="0s""#,
+];
+
 /// A running program.
 #[derive(Debug)]
 pub struct Everything {

@@ -1,7 +1,10 @@
 //! Runs Temporal's own command line on a cluster: each sub-command for schedules, batch jobs, task
-//! queues, workers, namespaces and search attributes.
+//! queues, workers, namespaces, search attributes, worker deployments, Nexus endpoints and pauses.
 
 #![expect(clippy::unwrap_used, reason = "a failing step of a test ends it")]
+
+#[path = "temporal_command/teams.rs"]
+mod teams;
 
 use std::path::PathBuf;
 use std::process::Command;
@@ -25,19 +28,25 @@ struct Temporal {
 impl Temporal {
     /// Starts a cluster with the namespace. Returns `None` if the command is not installed.
     async fn on_cluster(namespace: &'static str) -> Option<(Cluster, Self)> {
+        let (cluster, temporal) = Self::with_options(namespace, &[]).await?;
+        temporal.run("operator namespace create --retention 2d");
+        Some((cluster, temporal))
+    }
+
+    /// Starts a cluster with these options, and creates no namespace.
+    async fn with_options(namespace: &'static str, options: &[&str]) -> Option<(Cluster, Self)> {
         let program = sdk::folder().unwrap().join("temporal/bin/temporal");
         if !program.exists() {
             report_skipped("Temporal's command line: it comes with micromamba, which is missing");
             return None;
         }
-        let cluster = Cluster::start(3).await.unwrap();
+        let cluster = Cluster::start_with(3, options).await.unwrap();
         let temporal = Self {
             program,
             address: cluster.addresses(1).grpc.clone(),
             namespace,
             home: tempfile::tempdir().unwrap(),
         };
-        temporal.run("operator namespace create --retention 2d");
         Some((cluster, temporal))
     }
 
@@ -81,12 +90,12 @@ impl Temporal {
         }
     }
 
-    /// Repeats a command until it prints these texts.
+    /// Repeats a command until it succeeds and prints these texts.
     fn comes_to_print(&self, command: &str, expected: &[&str]) {
         let until = Instant::now() + LIMIT;
         loop {
-            let text = self.run(command);
-            if expected.iter().all(|expected| text.contains(expected)) {
+            let (succeeded, text) = self.output(command);
+            if succeeded && expected.iter().all(|expected| text.contains(expected)) {
                 return;
             }
             assert!(

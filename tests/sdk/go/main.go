@@ -6,7 +6,7 @@
 // Environment: ADDRESS, TASK_QUEUE. Prints READY, then DONE with counts or WRONG with reasons.
 //
 // With the argument `connect` or `dev-server`, the program runs one workflow instead; see connect.go
-// and dev_server.go.
+// and dev_server.go. For `teams` and `workers`, see teams.go.
 package main
 
 import (
@@ -57,8 +57,8 @@ func (p *program) complain(format string, args ...any) {
 
 func main() {
 	logger := slog.New(slog.NewTextHandler(os.Stderr, &slog.HandlerOptions{Level: slog.LevelWarn}))
-	if len(os.Args) > 1 {
-		programs := map[string]func(log.Logger) (string, error){"connect": connect, "dev-server": devServer, "nexus-peer": nexusPeer}
+	programs := map[string]func(log.Logger) (string, error){"connect": connect, "dev-server": devServer, "nexus-peer": nexusPeer}
+	if len(os.Args) > 1 && programs[os.Args[1]] != nil {
 		report(programs[os.Args[1]](log.NewStructuredLogger(logger)))
 		return
 	}
@@ -69,6 +69,10 @@ func main() {
 	if err != nil {
 		fmt.Println("WRONG dial:", err)
 		os.Exit(1)
+	}
+	if len(os.Args) > 1 {
+		teams(connection, os.Args[1] == "workers")
+		return
 	}
 	p := &program{client: connection, queue: os.Getenv("TASK_QUEUE"), counts: map[string]int{}}
 	w := worker.New(connection, p.queue, worker.Options{

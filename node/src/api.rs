@@ -22,6 +22,7 @@ mod health;
 mod history;
 mod message;
 mod namespace;
+mod nexus_endpoint;
 mod operator_service;
 mod oversize;
 mod page;

@@ -6,6 +6,7 @@ mod batch;
 mod callback;
 mod history;
 mod index;
+mod nexus;
 mod outbox;
 mod pending;
 mod run;
@@ -52,6 +53,7 @@ pub fn check_state(tables: &dyn Tables) -> Result<Vec<String>, Fault> {
     }
     index::check(tables, &runs, &mut report)?;
     pending::check_quarantine_index(tables, &mut report)?;
+    nexus::check_endpoints(tables, &mut report)?;
     search_index::check(tables, &mut report)?;
     Ok(report.violations)
 }

@@ -10,7 +10,9 @@ mod protocol_message;
 mod record_marker;
 mod request_cancel_activity_task;
 mod request_cancel_external_workflow_execution;
+mod request_cancel_nexus_operation;
 mod schedule_activity_task;
+mod schedule_nexus_operation;
 mod sequence;
 mod signal_external_workflow_execution;
 mod start_child_workflow_execution;
@@ -30,6 +32,7 @@ use crate::effect::AssignedTask;
 use crate::event::{Attributes as EventAttributes, NewEvent};
 use crate::execution::{Execution, NextRun};
 use crate::reply::{Fault, Refusal, Stop};
+use crate::rules::Rule;
 use crate::tables::Namespace;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use steadfast_proto::temporal::command::v1::Command;
@@ -66,6 +69,8 @@ pub(crate) struct Completion<'a> {
     pub(crate) memo_bytes: Option<usize>,
     /// Activities whose closing event is known to wait in the buffer.
     pub(crate) ended_activities: BTreeSet<i64>,
+    /// The same for Nexus operations.
+    pub(crate) ended_operations: BTreeSet<i64>,
     /// Ids of the updates that this completion answers.
     pub(crate) answered_updates: BTreeSet<String>,
 }
@@ -97,6 +102,7 @@ impl<'a> Completion<'a> {
             open_messages,
             memo_bytes: None,
             ended_activities: BTreeSet::new(),
+            ended_operations: BTreeSet::new(),
             answered_updates: BTreeSet::new(),
         }
     }
@@ -267,15 +273,22 @@ pub(crate) fn apply_command(
             signal_external_workflow_execution::apply(execution, completion, attributes, head)
         }
         Attributes::RequestCancelExternalWorkflowExecutionCommandAttributes(attributes) => {
-            let (execution, completion) = (execution, &*completion);
             request_cancel_external_workflow_execution::apply(
                 execution, completion, attributes, head,
             )
         }
         Attributes::ScheduleNexusOperationCommandAttributes(_)
-        | Attributes::RequestCancelNexusOperationCommandAttributes(_) => {
+        | Attributes::RequestCancelNexusOperationCommandAttributes(_)
+            if !execution.set.follows(Rule::Nexus) =>
+        {
             let name = sequence::command_name(command.command_type);
-            Err(Refusal::Unimplemented(format!("command {name} is not implemented yet")).into())
+            Err(Refusal::Unimplemented(format!("command {name} needs engine version 3")).into())
+        }
+        Attributes::ScheduleNexusOperationCommandAttributes(attributes) => {
+            schedule_nexus_operation::apply(execution, completion, attributes, head)
+        }
+        Attributes::RequestCancelNexusOperationCommandAttributes(attributes) => {
+            request_cancel_nexus_operation::apply(execution, completion, &attributes, head)
         }
     }
 }

@@ -10,6 +10,7 @@ mod buffer;
 mod callbacks;
 pub(crate) mod child;
 pub(crate) mod external;
+pub(crate) mod nexus;
 mod outbox;
 
 mod close;

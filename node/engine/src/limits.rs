@@ -10,12 +10,14 @@ mod callback;
 mod deployment;
 mod entries;
 mod keys;
+mod nexus;
 mod older;
 mod resolved;
 #[cfg(test)]
 mod tests;
 mod value;
 
+pub use nexus::NexusLimits;
 pub use older::{check_value, limits_of};
 pub(crate) use resolved::{NamespaceLimits, Resolved};
 

@@ -11,9 +11,11 @@ pub(crate) mod claim_queued_task;
 pub(crate) mod claim_task;
 mod complete_nexus_operation;
 mod create_api_key;
+mod create_nexus_endpoint;
 pub(crate) mod create_schedule;
 pub(crate) mod delete_activity_execution;
 pub(crate) mod delete_namespace;
+mod delete_nexus_endpoint;
 pub(crate) mod delete_schedule;
 pub(crate) mod delete_slice;
 pub(crate) mod delete_workflow_execution;
@@ -64,6 +66,7 @@ mod target;
 pub(crate) mod terminate_activity_execution;
 pub(crate) mod terminate_workflow_execution;
 pub(crate) mod update_namespace;
+mod update_nexus_endpoint;
 pub(crate) mod update_schedule;
 pub(crate) mod update_task_queue_config;
 pub(crate) mod update_workflow_execution;
@@ -77,6 +80,7 @@ use crate::tables::{Key, MessageRef};
 use crate::time::{Span, Timestamp};
 use serde::{Deserialize, Serialize};
 use steadfast_proto::temporal::activity::v1::ActivityOptions;
+use steadfast_proto::temporal::nexus::v1::EndpointSpec;
 use steadfast_proto::temporal::workflowservice::v1 as wire;
 
 /// Sixteen random bytes that the proposer draws. `apply` derives run ids and jitter from them.
@@ -361,6 +365,16 @@ pub enum Mutation {
     CompleteNexusOperation {
         token: CallbackToken,
         completion: Completion,
+    },
+    CreateNexusEndpoint(Proto<EndpointSpec>),
+    UpdateNexusEndpoint {
+        id: String,
+        /// The version that the caller has read.
+        version: i64,
+        spec: Proto<EndpointSpec>,
+    },
+    DeleteNexusEndpoint {
+        id: String,
     },
 }
 

@@ -93,6 +93,9 @@ fn add_missing(mut owner: AnyOwner<'_, '_>, from: Key) -> Result<Option<Key>, Fa
             }
         }
         let Some((last, _)) = records.last().filter(|_| records.len() == most) else {
+            if let AnyOwner::Workflow(execution) = &mut owner {
+                execution.repair_nexus_operations()?;
+            }
             return Ok(None);
         };
         from = keys::key_after(last);

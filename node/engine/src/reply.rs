@@ -4,6 +4,7 @@ use crate::effect::AssignedTask;
 use crate::id::RunRef;
 use steadfast_proto::temporal::activity::v1::ActivityOptions;
 use steadfast_proto::temporal::common::v1 as common;
+use steadfast_proto::temporal::nexus::v1::Endpoint;
 use steadfast_proto::temporal::taskqueue::v1::TaskQueueConfig;
 use steadfast_proto::temporal::workflow::v1::WorkflowExecutionOptions;
 
@@ -88,6 +89,8 @@ pub enum Reply {
         /// More slices are needed.
         more: bool,
     },
+    /// CreateNexusEndpoint and UpdateNexusEndpoint.
+    NexusEndpoint(Box<Endpoint>),
 }
 
 /// A deterministic refusal of a request. `node/src/api/status.rs` maps each to a gRPC code and its
@@ -162,6 +165,9 @@ pub enum Refusal {
         start_request_id: String,
         run_id: String,
     },
+    /// ALREADY_EXISTS without details.
+    #[error("{0}")]
+    AlreadyExists(String),
 }
 
 /// An error that is no answer to a request: storage is broken, a record can't be used, or the

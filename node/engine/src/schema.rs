@@ -125,6 +125,9 @@ impl Schema {
                     self.strip(&mut **options);
                 }
             }
+            Mutation::CreateNexusEndpoint(spec) | Mutation::UpdateNexusEndpoint { spec, .. } => {
+                self.strip(spec);
+            }
             Mutation::RecordCallOutcome { outcome, .. } => outcome.strip(self),
             Mutation::CompleteNexusOperation { completion, .. } => completion.strip(self),
             Mutation::Bootstrap { .. }
@@ -132,6 +135,7 @@ impl Schema {
             | Mutation::LoadConfigFile { .. }
             | Mutation::CreateApiKey { .. }
             | Mutation::RevokeApiKey { .. }
+            | Mutation::DeleteNexusEndpoint { .. }
             | Mutation::AddSearchAttributes { .. }
             | Mutation::DeleteWorkflowExecution(_)
             | Mutation::DeleteSlice(_)

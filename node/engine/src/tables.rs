@@ -21,6 +21,8 @@ mod key;
 mod limits_in_force;
 mod meta;
 mod namespace;
+mod nexus_endpoint;
+mod nexus_operation;
 mod outbox;
 mod posting;
 mod quarantine;
@@ -53,6 +55,8 @@ pub use history::{BranchUse, BufferedEvent, HistoryBatch};
 pub use key::{Key, QUEUE_PREFIXES, grouping, run_prefix};
 pub use meta::{Config, Limits, Meta};
 pub use namespace::Namespace;
+pub use nexus_endpoint::{NexusEndpoint, NexusEndpointName};
+pub use nexus_operation::{NexusCall, NexusCallState, NexusCancel, NexusOperation};
 pub use outbox::{
     ExternalTarget, Message, MessageBody, MessageRef, RequestCancelExternal, SignalExternal,
     StartChild,
@@ -101,6 +105,8 @@ pub mod keys {
     pub use super::key::{execution_prefix, key_after, prefix_end, run_number_of_key};
     pub use super::meta::{SETTINGS, config_file_key, config_key, index_progress_key, meta_key};
     pub use super::namespace::{namespace_key, namespace_name_key, namespace_prefix};
+    pub use super::nexus_endpoint::{nexus_endpoint_key, nexus_endpoint_name_key};
+    pub use super::nexus_operation::{nexus_operation_key, nexus_operation_prefix};
     pub use super::outbox::{message_key, message_of_key, message_ref, outbox_prefix};
     pub use super::posting::{index_prefix, posting_key, postings_prefix, row_of_posting};
     pub use super::quarantine::{held_key, held_prefix, quarantine_key, quarantine_prefix};
@@ -240,6 +246,12 @@ pub enum Record {
     Callback(Box<Callback>),
     /// The numbers of the callbacks that wait for an update, by the update's id.
     UpdateCallbacks(Vec<i64>),
+    /// A Nexus endpoint, by id.
+    NexusEndpoint(Box<NexusEndpoint>),
+    /// The id of a Nexus endpoint, by name.
+    NexusEndpointName(NexusEndpointName),
+    /// A pending Nexus operation, by scheduled event id.
+    NexusOperation(Box<NexusOperation>),
 }
 
 impl Record {
@@ -265,6 +277,9 @@ impl Record {
             | Self::OpenUpdate(_)
             | Self::Callback(_)
             | Self::UpdateCallbacks(_)
+            | Self::NexusEndpoint(_)
+            | Self::NexusEndpointName(_)
+            | Self::NexusOperation(_)
             | Self::Child(_)
             | Self::External(_)
             | Self::Message(_)

@@ -121,13 +121,14 @@ impl Run {
     }
 }
 
-pub const TABLES: [&[&Transition]; 6] = [
+pub const TABLES: [&[&Transition]; 7] = [
     workflow_task::table::ROWS,
     activity::table::ROWS,
     timer::table::ROWS,
     child::table::ROWS,
     external::table::ROWS,
     update::table::ROWS,
+    crate::nexus::operation::table::ROWS,
 ];
 
 /// Defines a table: a constant for each row, and `ROWS`.

@@ -9,9 +9,9 @@ use super::unimplemented::{
 };
 use super::{
     Api, activity_execution, activity_operations, activity_task, admin, api_key, batch, count,
-    execution, history, message, namespace, operator_service, quarantine, schedule, system,
-    task_queue, task_queue_list, test_service, update, update_with_start, visibility, worker,
-    worker_list, workflow_options, workflow_task,
+    execution, history, message, namespace, nexus_endpoint, operator_service, quarantine, schedule,
+    system, task_queue, task_queue_list, test_service, update, update_with_start, visibility,
+    worker, worker_list, workflow_options, workflow_task,
 };
 use crate::access::Right;
 use std::sync::Arc;
@@ -176,11 +176,11 @@ rpcs! { OPERATOR = Operator, OperatorService for Handlers in operator, answered;
     list_clusters(ListClustersRequest) -> ListClustersResponse: Read, SystemAdmin = operator_service::list_clusters;
     add_or_update_remote_cluster(AddOrUpdateRemoteClusterRequest) -> AddOrUpdateRemoteClusterResponse: Write, SystemAdmin = operator_service::add_or_update_remote_cluster;
     list_search_attributes(ListSearchAttributesRequest) -> ListSearchAttributesResponse: Read, Reader = operator_service::list_search_attributes;
-    get_nexus_endpoint(GetNexusEndpointRequest) -> GetNexusEndpointResponse: Read, SystemAdmin = plain!();
-    create_nexus_endpoint(CreateNexusEndpointRequest) -> CreateNexusEndpointResponse: Write, SystemAdmin = plain!();
-    update_nexus_endpoint(UpdateNexusEndpointRequest) -> UpdateNexusEndpointResponse: Write, SystemAdmin = plain!();
-    delete_nexus_endpoint(DeleteNexusEndpointRequest) -> DeleteNexusEndpointResponse: Write, SystemAdmin = plain!();
-    list_nexus_endpoints(ListNexusEndpointsRequest) -> ListNexusEndpointsResponse: Read, SystemAdmin = plain!();
+    get_nexus_endpoint(GetNexusEndpointRequest) -> GetNexusEndpointResponse: Read, SystemReader = nexus_endpoint::get_nexus_endpoint;
+    create_nexus_endpoint(CreateNexusEndpointRequest) -> CreateNexusEndpointResponse: Write, SystemAdmin, Nexus = nexus_endpoint::create_nexus_endpoint;
+    update_nexus_endpoint(UpdateNexusEndpointRequest) -> UpdateNexusEndpointResponse: Write, SystemAdmin, Nexus = nexus_endpoint::update_nexus_endpoint;
+    delete_nexus_endpoint(DeleteNexusEndpointRequest) -> DeleteNexusEndpointResponse: Write, SystemAdmin, Nexus = nexus_endpoint::delete_nexus_endpoint;
+    list_nexus_endpoints(ListNexusEndpointsRequest) -> ListNexusEndpointsResponse: Read, SystemReader = nexus_endpoint::list_nexus_endpoints;
 }
 
 rpcs! { ADMIN = Admin, AdminService for AdminApi in own, Response::new;

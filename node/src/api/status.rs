@@ -72,6 +72,7 @@ pub(crate) fn convert_refusal(refusal: Refusal) -> Status {
             };
             multi_operation(operation(start), operation(update))
         }
+        Refusal::AlreadyExists(message) => Status::already_exists(message),
         Refusal::Unimplemented(message) => Status::unimplemented(message),
         Refusal::Quarantined(message) => Status::internal(message),
         Refusal::ActivityExecutionAlreadyStarted {

@@ -60,6 +60,8 @@ impl state::Record for StateRecord {
                 let request = update.request.as_ref();
                 512 + request.map_or(0, |request| request.0.encoded_len())
             }
+            Record::NexusEndpoint(endpoint) => 512 + endpoint.spec.encoded_len(),
+            Record::NexusOperation(operation) => 1_024 + operation.variable_bytes(),
             Record::Message(message) => 1_024 + message.payload_bytes(),
             Record::Activity(activity) => {
                 let details = activity.heartbeat_details.as_ref();
@@ -92,6 +94,7 @@ impl state::Record for StateRecord {
             | Record::Namespace(_) => 1_024,
             Record::Meta(_)
             | Record::NamespaceName(_)
+            | Record::NexusEndpointName(_)
             | Record::ActivityById(_)
             | Record::UserTimer(_)
             | Record::Request(_)

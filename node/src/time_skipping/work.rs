@@ -4,7 +4,8 @@
 use crate::shard::{Shard, View};
 use std::collections::BTreeMap;
 use std::time::Duration;
-use steadfast_engine::id::QueueKey;
+use steadfast_engine::id::{QueueKey, TaskKind};
+use steadfast_engine::outgoing::{self, CallRef, Target};
 use steadfast_engine::tables::keys::{activity_key, due_prefix, due_time, prefix_end, run_key};
 use steadfast_engine::tables::{ActivityState, Due, DueKind, WorkflowTaskPhase};
 use steadfast_engine::{Fault, Record, Tables, Timestamp, resume};
@@ -16,6 +17,8 @@ use tokio::time::Instant;
 const WORKER_WAIT: Duration = Duration::from_secs(10);
 /// Other work may run after this many due items.
 const PAGE: usize = 1_000;
+/// Limits the calls of one destination that a look reads. The leader makes the first ones first.
+const CALLS_MAX: usize = 100;
 
 /// The work of a node on which no workflow task runs, and no task waits for a worker.
 #[derive(Debug, Default)]
@@ -26,30 +29,64 @@ pub(super) struct Work {
     pub(super) next_due: Option<Timestamp>,
 }
 
-/// The queues with tasks, and when each was first seen with them.
+/// When the work that waits was first seen.
 #[derive(Debug, Default)]
-pub(super) struct Queues(BTreeMap<QueueKey, Instant>);
+pub(super) struct Queues {
+    with_tasks: BTreeMap<QueueKey, Instant>,
+    /// Outgoing calls, each with the number of its finished attempts.
+    calls: BTreeMap<(CallRef, i32), Instant>,
+}
 
 impl Queues {
     /// Returns whether a task waits for a worker that may come.
     fn expect_worker(&mut self, shard: &Shard, view: &View) -> Result<bool, Fault> {
-        let before = std::mem::take(&mut self.0);
+        let before = std::mem::take(&mut self.with_tasks);
         let (mut expects, mut after) = (false, None);
         while let Some(queue) = resume::next_queue(view, after.as_ref())? {
             let since = before.get(&queue).copied().unwrap_or_else(Instant::now);
             let polled = shard.as_leader(|it| it.matching.polled_within(&queue, WORKER_WAIT));
             expects |= polled == Some(true) || since.elapsed() < WORKER_WAIT;
-            self.0.insert(queue.clone(), since);
+            self.with_tasks.insert(queue.clone(), since);
             after = Some(queue);
+        }
+        Ok(expects)
+    }
+
+    /// Returns whether an outgoing call is under way, or waits for a worker that may come.
+    fn expect_answer(&mut self, shard: &Shard, view: &View, now: Timestamp) -> Result<bool, Fault> {
+        let before = std::mem::take(&mut self.calls);
+        let (mut expects, mut after) = (false, None);
+        while let Some(destination) = outgoing::next_destination(view, after)? {
+            after = Some(destination);
+            for ready in outgoing::ready_calls(view, destination, None, CALLS_MAX)? {
+                let Some(call) = outgoing::load(view, &ready.call, now)? else {
+                    continue;
+                };
+                let attempt = (ready.call, call.attempt);
+                let since = before.get(&attempt).copied().unwrap_or_else(Instant::now);
+                self.calls.insert(attempt, since);
+                expects |= since.elapsed() < WORKER_WAIT;
+                if let Target::Worker { namespace, queue } = call.target {
+                    let queue = QueueKey::new(namespace, TaskKind::Nexus, &queue);
+                    let polled =
+                        shard.as_leader(|it| it.matching.polled_within(&queue, WORKER_WAIT));
+                    expects |= polled == Some(true);
+                }
+            }
         }
         Ok(expects)
     }
 }
 
-/// Returns `None` if a workflow task runs, or a task waits for a worker.
-pub(super) async fn find(shard: &Shard, queues: &mut Queues) -> Result<Option<Work>, Fault> {
+/// Returns `None` if a workflow task runs, a task waits for a worker, or a call is under way.
+pub(super) async fn find(
+    shard: &Shard,
+    queues: &mut Queues,
+    now: Timestamp,
+) -> Result<Option<Work>, Fault> {
     let view = shard.view();
-    if queues.expect_worker(shard, &view)? {
+    let expects_answer = queues.expect_answer(shard, &view, now)?;
+    if queues.expect_worker(shard, &view)? || expects_answer {
         return Ok(None);
     }
     let (mut work, mut from) = (Work::default(), due_prefix());

@@ -3,6 +3,7 @@
 use super::{Report, for_each};
 use crate::causes;
 use crate::event::Attributes;
+use crate::execution::nexus::ended_operation;
 use crate::read;
 use crate::reply::Fault;
 use crate::tables::{Record, Run, Tables, keys};
@@ -62,12 +63,15 @@ pub(super) fn check(tables: &dyn Tables, run: &Run, report: &mut Report) -> Resu
     Ok(())
 }
 
-/// Checks that event times do not decrease. An ActivityTaskStarted event carries the time of the start,
-/// but is written later.
+/// Checks that event times do not decrease. The started event of an activity or an operation carries the
+/// time of the start, but may be written later.
 fn check_times(events: &[HistoryEvent], name: &impl Fn() -> String, report: &mut Report) {
     let mut last = (0, 0);
     for event in events {
-        if event.event_type() == EventType::ActivityTaskStarted {
+        if matches!(
+            event.event_type(),
+            EventType::ActivityTaskStarted | EventType::NexusOperationStarted
+        ) {
             continue;
         }
         let at = event
@@ -107,6 +111,12 @@ fn may_be_buffered(event: &HistoryEvent) -> bool {
             | EventType::WorkflowExecutionCancelRequested
             | EventType::WorkflowExecutionOptionsUpdated
             | EventType::TimerFired
+            | EventType::NexusOperationCompleted
+            | EventType::NexusOperationFailed
+            | EventType::NexusOperationCanceled
+            | EventType::NexusOperationTimedOut
+            | EventType::NexusOperationCancelRequestCompleted
+            | EventType::NexusOperationCancelRequestFailed
     )
 }
 
@@ -138,6 +148,8 @@ fn is_command_event(event: &HistoryEvent) -> bool {
             | EventType::TimerStarted
             | EventType::TimerCanceled
             | EventType::MarkerRecorded
+            | EventType::NexusOperationScheduled
+            | EventType::NexusOperationCancelRequested
             | EventType::StartChildWorkflowExecutionInitiated
             | EventType::SignalExternalWorkflowExecutionInitiated
             | EventType::RequestCancelExternalWorkflowExecutionInitiated
@@ -258,7 +270,23 @@ impl OpenItems {
             Attributes::ExternalWorkflowExecutionCancelRequestedEventAttributes(event) => {
                 self.end(event.initiated_event_id, 0)
             }
-            _ => true,
+            other => self.add_nexus(id, other),
+        }
+    }
+
+    /// As `add`, for Nexus operations: each starts at most once, and ends once.
+    fn add_nexus(&mut self, id: i64, event: &Attributes) -> bool {
+        match event {
+            Attributes::NexusOperationScheduledEventAttributes(_) => {
+                self.scheduled.insert(id, 0).is_none()
+            }
+            Attributes::NexusOperationStartedEventAttributes(event) => {
+                self.start(event.scheduled_event_id, id)
+            }
+            Attributes::NexusOperationCancelRequestedEventAttributes(event) => {
+                self.scheduled.contains_key(&event.scheduled_event_id)
+            }
+            other => ended_operation(other).is_none_or(|id| self.scheduled.remove(&id).is_some()),
         }
     }
 

@@ -3,6 +3,7 @@
 use super::{Report, for_each};
 use crate::execution::activity::timeout::expected_due_items;
 use crate::id::{ExecutionKind, RunRef, TaskKind};
+use crate::nexus::stored;
 use crate::reply::Fault;
 use crate::tables::keys::{
     activity_key, due_prefix, due_time, namespace_key, namespace_name_key, namespace_prefix,
@@ -152,6 +153,10 @@ fn is_due_item_current(
         DueKind::WorkflowTaskScheduleToStart { task: number }
         | DueKind::WorkflowTaskStartToClose { task: number } => {
             task.is_some_and(|task| task.number == *number)
+        }
+        DueKind::NexusTimeout { scheduled_event_id } => {
+            stored::get(tables, &run.run, *scheduled_event_id)?
+                .is_some_and(|operation| operation.due_items().contains(&(at, kind.clone())))
         }
         DueKind::FirstWorkflowTask => run.first_task_pending,
         DueKind::RunTimeout => run.times.run_expires_at == at,

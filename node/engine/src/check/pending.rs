@@ -22,7 +22,7 @@ pub(super) fn check(tables: &dyn Tables, run: &RunRef, report: &mut Report) -> R
     Ok(())
 }
 
-fn is_being_repaired(tables: &dyn Tables, run: &RunRef) -> Result<bool, Fault> {
+pub(super) fn is_being_repaired(tables: &dyn Tables, run: &RunRef) -> Result<bool, Fault> {
     let mut found = false;
     for_each(tables, &keys::due_prefix(), |_, record| {
         found |= matches!(record, Record::Due(due)

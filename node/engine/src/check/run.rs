@@ -79,6 +79,7 @@ pub(super) fn check(tables: &dyn Tables, run: &Run, report: &mut Report) -> Resu
     }
     if running {
         pending::check(tables, &run.run, report)?;
+        super::nexus::check_operations(tables, run, report)?;
     }
     Ok(())
 }

@@ -37,7 +37,7 @@ pub(crate) mod options;
 mod target;
 pub(crate) mod timeout;
 
-pub(crate) use ending::{cancel, complete, fail, server_failure, withdraw};
+pub(crate) use ending::{cancel, complete, cut_failure, fail, server_failure, withdraw};
 pub(crate) use target::{FoundActivity, find};
 
 use super::Execution;

@@ -2,6 +2,7 @@
 //! task ends, in the order of arrival. Events that close an activity, a child or an operation come
 //! last.
 
+use super::nexus::ended_operation;
 use super::{Execution, child};
 use crate::causes;
 use crate::command::timer;
@@ -12,7 +13,7 @@ use crate::tables::{BufferedEvent, Key, Record, keys};
 use crate::time::Timestamp;
 use crate::transition::TIMER_FIRED;
 use prost::Message;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use steadfast_planted::{Bug, planted};
 use steadfast_proto::temporal::enums::v1::EventType;
 use steadfast_proto::temporal::history::v1::HistoryEvent;
@@ -110,6 +111,13 @@ impl Execution<'_, '_> {
             .buffered()?
             .iter()
             .any(|(_, event)| ends(event) == scheduled_event_id))
+    }
+
+    /// Returns the scheduled event ids of the Nexus operations whose end waits in the buffer.
+    pub(crate) fn buffered_operation_ends(&self) -> Result<BTreeSet<i64>, Fault> {
+        let events = self.buffered()?.into_iter();
+        let ends = events.filter_map(|(_, event)| ended_operation(&event.attributes?));
+        Ok(ends.collect())
     }
 
     fn buffered(&self) -> Result<Vec<(Key, HistoryEvent)>, Fault> {

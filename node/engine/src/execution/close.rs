@@ -50,6 +50,7 @@ impl Execution<'_, '_> {
         }
         self.disarm_timers()?;
         self.schedule_callbacks()?;
+        self.disarm_nexus_operations()?;
         self.run.sticky = None;
         self.run.status = closing.status.into();
         self.run.close = Some(CloseState {

@@ -4,6 +4,7 @@
 //! Pending activities restart at attempt 1, and their time-outs count from now. Pending timers keep
 //! their time. The pending workflow task fails.
 
+mod nexus;
 mod others;
 mod reapply;
 mod replay;
@@ -82,6 +83,7 @@ impl<'set, 'tables> Execution<'set, 'tables> {
         execution.fail_pending_task(fork, &pending)?;
         execution.restore_activities(fork, pending.activities)?;
         execution.restore_timers(pending.timers)?;
+        execution.restore_nexus_operations(pending.operations)?;
         execution.restore_children(&pending.others)?;
         execution.reapply(base, last, &fork.reapply)?;
         if execution.has_too_many_callbacks() {

@@ -94,7 +94,8 @@ pub(super) fn parse<'a, T>(
 ) -> Parsed<'a, T> {
     let (mut entries, mut kept, mut problems) = (Entries::default(), Vec::new(), Vec::new());
     // The plain value of some keys is a list itself.
-    let is_plain = matches!(key.kind, Kind::Addresses | Kind::Texts) && key.check(json).is_ok();
+    let is_plain = matches!(key.kind, Kind::Addresses | Kind::Texts | Kind::Nexus(_))
+        && key.check(json).is_ok();
     let list = json.as_array().filter(|list| !list.is_empty() && !is_plain);
     if list.is_none() {
         match key.check(json) {

@@ -3,6 +3,7 @@
 
 use super::callback::CallbackKey;
 use super::deployment::DeploymentKey;
+use super::nexus::NexusKey;
 use super::older::{check_new_value, set_limit};
 use super::resolved::NamespaceLimits;
 use super::value::{self, Expected};
@@ -36,6 +37,7 @@ pub(super) enum Kind {
     ActivityRetry,
     WorkflowRetry,
     AttributeCount,
+    Nexus(NexusKey),
     AttributeBytes,
     AllAttributesBytes,
     Deployment(DeploymentKey),
@@ -115,6 +117,19 @@ keys! {
     Namespace Addresses "component.callbacks.allowedAddresses";
     Cluster Text "component.nexusoperations.callback.endpoint.template";
     Cluster Texts "frontend.nexusRequestHeadersBlacklist";
+    Namespace Nexus "component.nexusoperations.limit.operation.concurrency" => NexusKey::Pending;
+    Namespace Nexus "component.nexusoperations.limit.service.name.length" => NexusKey::Service;
+    Namespace Nexus "component.nexusoperations.limit.operation.name.length" => NexusKey::Operation;
+    Namespace Nexus "component.nexusoperations.limit.operation.token.length" => NexusKey::Token;
+    Namespace Nexus "component.nexusoperations.limit.header.size" => NexusKey::Header;
+    Cluster Nexus "component.nexusoperations.disallowedHeaders" => NexusKey::ReservedHeaders;
+    Namespace Nexus "component.nexusoperations.limit.scheduleToCloseTimeout" => NexusKey::ScheduleToClose;
+    Namespace Nexus "component.nexusoperations.limit.request.timeout.min" => NexusKey::CallTime;
+    Cluster Nexus "component.nexusoperations.recordCancelRequestCompletionEvents" => NexusKey::CancelEvents;
+    Cluster Nexus "frontend.allowDeleteNamespaceIfNexusEndpointTarget" => NexusKey::DeleteTargets;
+    Cluster Nexus "limit.endpointNameMaxLength" => NexusKey::EndpointName;
+    Cluster Nexus "limit.endpointExternalURLMaxLength" => NexusKey::EndpointUrl;
+    Cluster Nexus "limit.endpointDescriptionMaxSize" => NexusKey::EndpointDescription;
     Cluster Rate "frontend.rps";
     Cluster Rate "frontend.globalRPS";
     Namespace Rate "frontend.namespaceRPS";
@@ -164,6 +179,7 @@ impl UsedKey {
             Kind::BacklogAge => limits.plain.backlog_negligible_age = value::span(value)?,
             Kind::RetentionMin => limits.retention_min = value::span(value)?,
             Kind::Callback(key) => key.set(&mut limits.callbacks, value)?,
+            Kind::Nexus(key) => limits.nexus.set(key, value)?,
             Kind::ActivityRetry => limits.activity_retry = value::retry_defaults(value)?,
             Kind::WorkflowRetry => limits.workflow_retry = value::retry_defaults(value)?,
             Kind::Addresses => value::check_addresses(value)?,

@@ -4,6 +4,7 @@
 use super::Scope;
 use super::entries::{self, Entries};
 use super::keys::{Kind, UsedKey};
+use super::nexus::NexusLimits;
 use super::value;
 use crate::budget::MUTATION_STEPS;
 use crate::callback::CallbackLimits;
@@ -28,6 +29,7 @@ pub(crate) struct NamespaceLimits {
     pub(crate) workflow_retry: RetryDefaults,
     pub(crate) search_attributes: SearchAttributeLimits,
     pub(crate) retention_min: Span,
+    pub(crate) nexus: NexusLimits,
     pub(crate) mutation_steps: u64,
     pub(crate) deployments: DeploymentSettings,
 }
@@ -41,6 +43,7 @@ impl Default for NamespaceLimits {
             workflow_retry: RetryDefaults::default(),
             search_attributes: SearchAttributeLimits::default(),
             retention_min: RETENTION_MIN,
+            nexus: NexusLimits::default(),
             mutation_steps: MUTATION_STEPS,
             deployments: DeploymentSettings::default(),
         }

@@ -1,14 +1,35 @@
 //! Ends an asynchronous Nexus operation with the completion that its handler sends.
 
 use super::handler::{Handler, Source};
+use super::target;
+use crate::id::{QueueKey, RunRef};
+use crate::nexus::{caller, operation, stored};
 use crate::outgoing::{CallbackToken, Completion};
-use crate::reply::{Refusal, Reply, Stop};
+use crate::reply::{Fault, Refusal, Reply, Stop};
 use crate::rules::Rule;
-use crate::tables::WriteSet;
+use crate::tables::{KEY_BYTES_MAX, NexusOperation, Tables, WriteSet};
+use crate::{quarantine, read};
 
 pub(super) struct CompleteNexusOperation<'a> {
     pub(super) token: &'a CallbackToken,
     pub(super) completion: &'a Completion,
+}
+
+impl CompleteNexusOperation<'_> {
+    /// Returns the operation and its run. The request id decides, because a reset keeps it.
+    fn find(&self, tables: &dyn Tables) -> Result<Option<(RunRef, NexusOperation)>, Fault> {
+        let token = self.token;
+        // The token comes from outside.
+        if token.run.id.len() > KEY_BYTES_MAX {
+            return Ok(None);
+        }
+        let Some(run) = caller::open_run(tables, &token.run)? else {
+            return Ok(None);
+        };
+        let found = stored::get(tables, &run, token.scheduled_event_id)?;
+        let found = found.filter(|found| found.request_id == token.request_id);
+        Ok(found.map(|found| (run, found)))
+    }
 }
 
 impl Handler for CompleteNexusOperation<'_> {
@@ -16,6 +37,27 @@ impl Handler for CompleteNexusOperation<'_> {
 
     fn apply(&self, set: &mut WriteSet<'_>) -> Result<Reply, Stop> {
         set.require(Rule::Nexus, "A Nexus operation")?;
-        Err(Refusal::NotFound("operation not found".to_owned()).into())
+        let Some((run, found)) = self.find(set)? else {
+            return Err(Refusal::NotFound("operation not found".to_owned()).into());
+        };
+        if quarantine::contains(set, &run)? {
+            let text = "the caller of the operation is quarantined".to_owned();
+            return Err(Refusal::Quarantined(text).into());
+        }
+        caller::change(set, &run, |caller| {
+            operation::complete(caller, found, self.completion)
+        })?;
+        Ok(Reply::Done)
+    }
+
+    fn run(&self, tables: &dyn Tables) -> Result<Option<RunRef>, Fault> {
+        Ok(self.find(tables)?.map(|(run, _)| run))
+    }
+
+    fn queues(&self, tables: &dyn Tables) -> Result<Vec<QueueKey>, Fault> {
+        match self.run(tables)? {
+            Some(run) => Ok(target::next_queue(read::run(tables, &run)?)),
+            None => Ok(Vec::new()),
+        }
     }
 }

@@ -4,6 +4,7 @@
 use super::handler::{Handler, Source};
 use crate::id::NamespaceNumber;
 use crate::namespace;
+use crate::nexus::endpoint;
 use crate::reply::{Refusal, Reply, Stop};
 use crate::tables::{Namespace, Record, WriteSet, keys};
 use crate::time::Span;
@@ -30,6 +31,7 @@ impl Handler for DeleteNamespace<'_> {
             return Err(Refusal::FailedPrecondition(text).into());
         }
         if found.state != i32::from(NamespaceState::Deleted) || !found.name.contains("-deleted-") {
+            endpoint::check_not_a_target(set, *number)?;
             let name = name_of_deleted(set, &found)?;
             set.delete(keys::namespace_name_key(&found.name));
             set.put(

@@ -11,6 +11,7 @@ use crate::deployment;
 use crate::execution::{Execution, activity};
 use crate::id::{ExecutionKind, QueueKey, RunRef};
 use crate::namespace;
+use crate::nexus;
 use crate::outgoing::{self, CallRef};
 use crate::owner::{AnyOwner, Owner};
 use crate::quarantine;
@@ -76,6 +77,8 @@ impl FireDue<'_> {
         {
             let run = due.run;
             outgoing::retry_due(set, &CallRef { run, kind, subject }, attempt)?;
+        } else if let DueKind::NexusTimeout { scheduled_event_id } = due.kind {
+            nexus::operation::time_out(set, &due.run, scheduled_event_id)?;
         } else if due.run.kind == ExecutionKind::Schedule {
             schedule::fire(set, due, disk)?;
         } else {
@@ -113,6 +116,7 @@ impl Handler for FireDue<'_> {
                 scheduled_event_id, ..
             } => target::activity_queue(tables, &due.run, scheduled_event_id),
             DueKind::UserTimer { .. }
+            | DueKind::NexusTimeout { .. }
             | DueKind::ActivityScheduleToStart { .. }
             | DueKind::ActivityScheduleToClose { .. }
             | DueKind::ActivityStartToClose { .. }
@@ -199,6 +203,7 @@ fn fire(mut execution: Execution<'_, '_>, key: &Key, due: Due) -> Result<(), Fau
         | DueKind::Drainage(_)
         | DueKind::CallRetry { .. }
         | DueKind::Repair { .. }
+        | DueKind::NexusTimeout { .. }
         | DueKind::RepairAll { .. } => Ok(()),
     }
 }

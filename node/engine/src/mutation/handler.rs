@@ -171,4 +171,7 @@ handlers! {
     record_call_outcome::RecordCallOutcome { ready, attempt, outcome }
     drop_call::DropCall(ready)
     complete_nexus_operation::CompleteNexusOperation { token, completion }
+    create_nexus_endpoint::CreateNexusEndpoint(spec)
+    update_nexus_endpoint::UpdateNexusEndpoint { id, version, spec }
+    delete_nexus_endpoint::DeleteNexusEndpoint { id }
 }

@@ -2,7 +2,7 @@
 
 use crate::callback::CallbackLimits;
 use crate::id::NamespaceNumber;
-use crate::limits::Scope;
+use crate::limits::{NexusLimits, Scope};
 use crate::reply::Fault;
 use crate::rules::Rule;
 use crate::tables::keys::{
@@ -174,6 +174,13 @@ pub fn limits_in(tables: &dyn Tables, namespace: &str) -> Result<Limits, Fault> 
 pub fn callback_limits(tables: &dyn Tables, namespace: &str) -> Result<CallbackLimits, Fault> {
     with_config(tables, |config| {
         Ok(config.resolved().limits_in(namespace).callbacks)
+    })
+}
+
+/// Returns the limits of Nexus in a namespace; for the empty name, those of the cluster.
+pub fn nexus_limits(tables: &dyn Tables, namespace: &str) -> Result<NexusLimits, Fault> {
+    with_config(tables, |config| {
+        Ok(config.resolved().limits_in(namespace).nexus.clone())
     })
 }
 

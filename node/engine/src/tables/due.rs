@@ -79,6 +79,8 @@ pub enum DueKind {
     },
     /// The next check of a draining version. The item belongs to no run.
     Drainage(VersionId),
+    /// The next time-out of a Nexus operation.
+    NexusTimeout { scheduled_event_id: i64 },
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -139,6 +141,7 @@ pub fn due_key(at: Timestamp, run: &RunRef, kind: &DueKind) -> Key {
             .byte(30)
             .text(&version.deployment)
             .text(&version.build_id),
+        DueKind::NexusTimeout { scheduled_event_id } => writer.byte(40).i64(*scheduled_event_id),
         DueKind::CallRetry { kind, subject, .. } => {
             writer.byte(45).byte(call_kind_byte(*kind)).i64(*subject)
         }

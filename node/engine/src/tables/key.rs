@@ -28,6 +28,7 @@ pub(crate) mod run_family {
     pub(crate) const BATCH_PROGRESS: u8 = 13;
     pub(crate) const CALLBACK: u8 = 20;
     pub(crate) const UPDATE_CALLBACKS: u8 = 21;
+    pub(crate) const NEXUS_OPERATION: u8 = 16;
 }
 
 /// Key families of the indexes.
@@ -46,6 +47,8 @@ pub(crate) mod index_family {
     pub(crate) const VERSION: u8 = 11;
     pub(crate) const QUEUE_VERSIONS: u8 = 12;
     pub(crate) const PINNED_RUN: u8 = 13;
+    pub(crate) const NEXUS_ENDPOINT: u8 = 17;
+    pub(crate) const NEXUS_ENDPOINT_NAME: u8 = 18;
     pub(crate) const READY_CALL: u8 = 19;
 }
 

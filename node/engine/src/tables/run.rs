@@ -165,6 +165,8 @@ pub struct RunFields {
     /// Category and cause of the last of the failed workflow tasks that has an event.
     #[prost(string, repeated, tag = "11")]
     pub problem: Vec<String>,
+    #[prost(uint64, tag = "40")]
+    pub pending_nexus_operations: u64,
 }
 
 /// Answer to the last accepted completion of a workflow task.

@@ -66,6 +66,9 @@ impl Walk {
     }
 
     fn command(&mut self, token: &TaskToken) -> Command {
+        if let Some(command) = self.nexus_command(token) {
+            return command;
+        }
         if self.draw(1_000) < EXTERNAL_COMMANDS_PER_MILLE {
             return self.external_command();
         }

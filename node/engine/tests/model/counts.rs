@@ -10,23 +10,12 @@ use steadfast_proto::temporal::history::v1::HistoryEvent;
 pub(crate) const COUNT_MIN: u64 = 100;
 
 /// Kinds that can't be reached, and the reasons. A kind must leave this list once it is reached.
-const UNREACHABLE: &[(&str, &str)] = &[
-    ("refusal PermissionDenied", "no mutation answers it"),
-    (
-        "command COMMAND_TYPE_SCHEDULE_NEXUS_OPERATION",
-        "not built yet",
-    ),
-    (
-        "command COMMAND_TYPE_REQUEST_CANCEL_NEXUS_OPERATION",
-        "not built yet",
-    ),
-];
+const UNREACHABLE: &[(&str, &str)] = &[("refusal PermissionDenied", "no mutation answers it")];
 /// Beginnings of the names of event types that nothing writes.
 const UNREACHABLE_EVENTS: &[&str] = &[
     "EVENT_TYPE_WORKFLOW_EXECUTION_UPDATE_REJECTED",
     "EVENT_TYPE_ACTIVITY_PROPERTIES_MODIFIED_EXTERNALLY",
     "EVENT_TYPE_WORKFLOW_PROPERTIES_MODIFIED_EXTERNALLY",
-    "EVENT_TYPE_NEXUS_OPERATION",
     "EVENT_TYPE_WORKFLOW_EXECUTION_PAUSED",
     "EVENT_TYPE_WORKFLOW_EXECUTION_UNPAUSED",
     "EVENT_TYPE_WORKFLOW_EXECUTION_TIME_SKIPPING",

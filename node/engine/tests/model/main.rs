@@ -20,6 +20,7 @@ mod kinds;
 #[path = "../workflows/memory.rs"]
 mod memory;
 mod mutations;
+mod nexus;
 #[path = "../workflows/restore.rs"]
 mod restore;
 mod schedules;

@@ -33,6 +33,9 @@ impl Walk {
         {
             return Mutation::DeliverMessage(message);
         }
+        if let Some(mutation) = self.nexus_mutation() {
+            return mutation;
+        }
         match self.draw(1_000) {
             0..=89 => self.start(),
             90..=119 => self.signal(),

@@ -122,7 +122,7 @@ pub(super) fn event_text(event: &HistoryEvent) -> String {
         | Attributes::WorkflowTaskTimedOutEventAttributes(_) => workflow_task(line, attributes),
         _ => match child(line, attributes).or_else(|line| external(line, attributes)) {
             Ok(line) => line,
-            Err(line) => workflow(line, attributes),
+            Err(line) => workflow(super::nexus::event_line(line, event), attributes),
         },
     };
     let name = format!("{:?}", event.event_type());

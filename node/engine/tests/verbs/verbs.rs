@@ -7,6 +7,7 @@ mod commands;
 mod event_text;
 mod external;
 mod namespace;
+mod nexus;
 mod schedule;
 mod show;
 mod standalone;
@@ -22,6 +23,7 @@ use std::fmt::Write;
 use steadfast_engine::effect::{AssignedTask, Effect};
 use steadfast_engine::id::{PollId, QueueKey, Reservation, RunRef, TaskKind, WorkerVersion};
 use steadfast_engine::mutation::{Mutation, TaskToken};
+use steadfast_engine::outgoing::CallbackToken;
 use steadfast_engine::tables::Record;
 use steadfast_engine::transition::Transition;
 use steadfast_engine::{Refusal, Reply, Timestamp, read, resume};
@@ -34,6 +36,8 @@ pub(crate) struct Script {
     tokens: BTreeMap<String, TaskToken>,
     /// Waiting polls. Each mutation gets them until a task is assigned to them.
     waiting: Vec<Reservation>,
+    /// The callback tokens of Nexus operations, by scheduled event id.
+    callback_tokens: BTreeMap<i64, CallbackToken>,
     last_workflow: String,
     /// Runs that a purge selected for deletion.
     to_delete: Vec<RunRef>,
@@ -51,6 +55,7 @@ pub(crate) fn run(name: &str, text: &str) -> (String, BTreeSet<(Transition, &'st
         world,
         tokens: BTreeMap::new(),
         waiting: Vec::new(),
+        callback_tokens: BTreeMap::new(),
         last_workflow: String::new(),
         to_delete: Vec::new(),
         polls: 0,
@@ -138,7 +143,7 @@ fn step(script: &mut Script, args: &Args, below: &[String]) {
         "describe_namespace" => namespace::describe(script, args),
         "config" => namespace::config(script, args),
         "purge" => namespace::purge(script, args),
-        other => panic!("{}: unknown verb {other}", args.context),
+        _ => nexus::step(script, args),
     }
     args.finish();
 }

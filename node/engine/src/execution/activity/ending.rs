@@ -233,7 +233,12 @@ fn next_attempt(
 }
 
 /// Wraps and cuts a failure over the limit. The type of the failure is kept.
-fn cut_failure(failure: Failure, limit: usize, cut_to: usize, non_retryable: bool) -> Failure {
+pub(crate) fn cut_failure(
+    failure: Failure,
+    limit: usize,
+    cut_to: usize,
+    non_retryable: bool,
+) -> Failure {
     if failure.encoded_len() <= limit {
         return failure;
     }

@@ -1,6 +1,7 @@
 //! Rebuilds a run's state from its events, up to a point.
 
 use super::super::Execution;
+use super::nexus::PendingOperations;
 use super::others::PendingExternalWork;
 use crate::event::Attributes;
 use crate::id::WorkerVersion;
@@ -32,6 +33,7 @@ pub(super) struct Pending {
     pub(super) timers: Timers,
     pub(super) task: Option<PendingTask>,
     pub(super) others: PendingExternalWork,
+    pub(super) operations: PendingOperations,
     /// The newest request ids, oldest first, each with the type and id of its event.
     requests: VecDeque<(String, EventType, i64)>,
 }
@@ -95,6 +97,7 @@ impl Execution<'_, '_> {
         let Some(attributes) = event.attributes else {
             return Ok(());
         };
+        pending.operations.replay(id, at, &attributes);
         match attributes {
             Attributes::WorkflowTaskScheduledEventAttributes(_) => {
                 pending.task = Some(PendingTask {

@@ -37,14 +37,15 @@ const DEADLINE_GRACE: Duration = Duration::from_millis(250);
 /// gRPC's frame header: a flag and a length.
 const FRAME_HEADER: usize = 5;
 
+/// A gRPC call with the metadata of an HTTP request.
 #[derive(Debug)]
-pub(crate) struct Call {
+pub struct Call {
     headers: HeaderMap,
     timeout: Option<Duration>,
 }
 
 impl Call {
-    pub(crate) fn new(sent: &HeaderMap) -> Result<Self, Status> {
+    pub fn new(sent: &HeaderMap) -> Result<Self, Status> {
         let (mut headers, mut bytes) = (HeaderMap::new(), 0);
         for (name, value) in sent {
             let Some(name) = forwarded_name(name) else {
@@ -74,13 +75,18 @@ impl Call {
         Ok(Self { headers, timeout })
     }
 
+    /// Replaces the deadline. The time must be shorter than a day.
+    #[must_use]
+    pub fn within(mut self, timeout: Duration) -> Self {
+        let text = HeaderValue::try_from(format!("{}m", timeout.as_millis()));
+        self.headers
+            .insert(TIMEOUT, text.expect("digits and a letter"));
+        self.timeout = Some(timeout);
+        self
+    }
+
     /// Returns the encoded answer. Dropping the future cancels the call.
-    pub(crate) async fn send(
-        self,
-        client: Client,
-        path: &str,
-        message: Vec<u8>,
-    ) -> Result<Bytes, Status> {
+    pub async fn send(self, client: Client, path: &str, message: Vec<u8>) -> Result<Bytes, Status> {
         let length = u32::try_from(message.len()).unwrap_or(u32::MAX);
         let frame = Bytes::from([&[0], &length.to_be_bytes()[..], &message].concat());
         drop(message);

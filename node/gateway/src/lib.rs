@@ -16,6 +16,7 @@ mod status;
 mod tests;
 mod to_json;
 
+pub use call::Call;
 pub use client::{Client, Stack};
 pub use from_json::from_text;
 pub use json_text::Json;

@@ -1,14 +1,19 @@
 //! Limits the memory and the CPU time that JSON takes. The layers behind count only protobuf.
 
+use crate::call::Call;
+use crate::client::Client;
 use crate::schema;
-use axum::body::Body;
+use axum::body::{Body, HttpBody};
 use bytes::Bytes;
+use http::request::Parts;
 use http_body_util::{BodyExt, Limited};
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tonic::Status;
 
+/// A call that each role may make, and that needs no leader.
+const ANY_ROLE: &str = "/temporal.api.workflowservice.v1.WorkflowService/GetClusterInfo";
 /// Temporal has the same limit.
 const BODY_BYTES_MAX: usize = 4 << 20;
 /// A client that stops sending must not keep its room.
@@ -63,6 +68,23 @@ impl Room {
             small_turn: permits(1),
             large_turn: permits(1),
         }
+    }
+
+    /// Receives a body. A stranger must not take the room and the time of large requests, so their
+    /// senders are checked first.
+    pub async fn receive_from(
+        &self,
+        sender: &Client,
+        head: &Parts,
+        body: &mut Body,
+    ) -> Result<Bytes, Status> {
+        let uri_bytes = head.uri.path_and_query().map_or(0, |it| it.as_str().len());
+        let announced = body.size_hint().upper().unwrap_or(u64::MAX);
+        if announced.saturating_add(uri_bytes as u64) > SMALL_BYTES as u64 {
+            let check = Call::new(&head.headers)?;
+            check.send(sender.clone(), ANY_ROLE, Vec::new()).await?;
+        }
+        self.receive(body).await
     }
 
     pub async fn receive(&self, body: &mut Body) -> Result<Bytes, Status> {

@@ -6,11 +6,11 @@ use crate::format::Format;
 use crate::from_json::{Encoder, ReadError};
 use crate::json_text::Json;
 use crate::payload::Payloads;
-use crate::room::{Room, SMALL_BYTES, discard};
+use crate::room::{Room, discard};
 use crate::routes::Route;
 use crate::to_json::to_text;
 use crate::{parameters, status};
-use axum::body::{Body, HttpBody};
+use axum::body::Body;
 use axum::extract::{Request, State};
 use axum::response::{IntoResponse, Response};
 use bytes::Bytes;
@@ -19,8 +19,6 @@ use http::{Method, StatusCode, Uri, header};
 use std::sync::Arc;
 use tonic::Status;
 
-/// A call that each role may make, and that needs no leader.
-const ANY_ROLE: &str = "/temporal.api.workflowservice.v1.WorkflowService/GetClusterInfo";
 const NEEDS_JSON: &str = "send the header Content-Type: application/json";
 
 #[derive(Debug, Clone)]
@@ -65,15 +63,8 @@ impl Gateway {
     ) -> Result<Bytes, Status> {
         let call = Call::new(&head.headers)?;
         let (client, uri) = (Client::new(self.stack.clone(), head), head.uri.clone());
-        let uri_bytes = uri.path_and_query().map_or(0, |it| it.as_str().len());
-        let announced = body.size_hint().upper().unwrap_or(u64::MAX);
-        if announced.saturating_add(uri_bytes as u64) > SMALL_BYTES as u64 {
-            // A stranger must not take the room and the time of large requests.
-            let check = Call::new(&head.headers)?;
-            check.send(client.clone(), ANY_ROLE, Vec::new()).await?;
-        }
-        let body = self.room.receive(body).await?;
-        let bytes = body.len() + uri_bytes;
+        let body = self.room.receive_from(&client, head, body).await?;
+        let bytes = body.len() + uri.path_and_query().map_or(0, |it| it.as_str().len());
         let work = move || encode(route, &uri, &body, payloads);
         let message = self.room.convert(bytes, work).await?;
         let message = message.map_err(|error| Status::invalid_argument(error.to_string()))?;

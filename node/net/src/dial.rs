@@ -78,11 +78,7 @@ impl Dialer {
                 let roots = Pem::read(ca).and_then(|ca| ca.roots());
                 client_config(roots.map_err(io::Error::other)?)
             }
-            Self::Public => {
-                let mut roots = RootCertStore::empty();
-                roots.add_parsable_certificates(rustls_native_certs::load_native_certs().certs);
-                client_config(roots)
-            }
+            Self::Public => public_config(),
         };
         let connected = TlsConnector::from(config).connect(server_name(address)?, socket);
         match connected.await {
@@ -100,7 +96,7 @@ impl Dialer {
     }
 }
 
-async fn connect_socket(address: &str) -> io::Result<TcpStream> {
+pub(crate) async fn connect_socket(address: &str) -> io::Result<TcpStream> {
     let socket = TcpStream::connect(address).await?;
     socket.set_nodelay(true)?;
     Ok(socket)
@@ -110,6 +106,13 @@ async fn connect_socket(address: &str) -> io::Result<TcpStream> {
 fn speaks_no_tls(error: &io::Error) -> bool {
     let cause = error.get_ref().and_then(|cause| cause.downcast_ref());
     matches!(cause, None | Some(rustls::Error::InvalidMessage(_)))
+}
+
+/// Reads the CAs of the system.
+pub(crate) fn public_config() -> Arc<ClientConfig> {
+    let mut roots = RootCertStore::empty();
+    roots.add_parsable_certificates(rustls_native_certs::load_native_certs().certs);
+    client_config(roots)
 }
 
 fn client_config(roots: RootCertStore) -> Arc<ClientConfig> {

@@ -10,6 +10,7 @@ mod connection;
 mod dial;
 mod handshake;
 pub mod http_get;
+pub mod http_post;
 mod listener;
 mod origin;
 mod pem;

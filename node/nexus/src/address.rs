@@ -96,7 +96,7 @@ impl Pattern {
 }
 
 /// Returns whether a text matches a pattern in which each star stands for any text.
-fn glob(pattern: &str, text: &str) -> bool {
+pub(crate) fn glob(pattern: &str, text: &str) -> bool {
     let mut parts = pattern.split('*');
     let Some(rest) = text.strip_prefix(parts.next().unwrap_or_default()) else {
         return false;

@@ -312,7 +312,7 @@ fn read_foreign(failure: &NexusFailure) -> Failure {
     }
 }
 
-fn cut(mut failure: Failure) -> Failure {
+pub(crate) fn cut(mut failure: Failure) -> Failure {
     let mut rest = &mut failure.cause;
     for _ in 1..FAILURES_MAX {
         match rest {

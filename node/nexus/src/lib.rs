@@ -1,10 +1,19 @@
 //! The Nexus protocol: its links, failures and addresses, and its form in HTTP.
 
 pub mod address;
+pub mod answer;
+pub mod client;
+pub mod completion;
+pub mod content;
 pub mod failure;
 pub mod link;
+pub mod message;
+pub mod request;
+pub mod route;
+mod serve;
 
 pub use address::{AllowedAddresses, SYSTEM_URL};
+pub use serve::{PATHS, router};
 
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, percent_decode_str, utf8_percent_encode};
 

@@ -1,0 +1,95 @@
+//! Serves the routes of Nexus on the HTTP port. Each request becomes a call through the node's layers.
+
+use crate::answer::Answer;
+use crate::message::{HEADERS_MAX, Message, REQUEST_TIMEOUT, parse_duration};
+use crate::route::{COMPLETE, Call, DISPATCH, Reply, SERVICE};
+use axum::body::Body;
+use axum::extract::{Request, State};
+use axum::response::{IntoResponse, Response};
+use axum::routing::any;
+use http::request::Parts;
+use http::{Method, StatusCode, header};
+use prost::Message as _;
+use std::sync::Arc;
+use std::time::Duration;
+use steadfast_gateway::{Client, Room, Stack, discard};
+use tonic::Status;
+
+/// The patterns of all paths of Nexus.
+pub const PATHS: [&str; 2] = ["/nexus/{*rest}", "/namespaces/{*rest}"];
+/// How long a caller waits at most, and if it names no time.
+const TIMEOUT_MAX: Duration = Duration::from_secs(60);
+/// Limits the URL and the headers of a request.
+const HEAD_BYTES_MAX: usize = 128 << 10;
+/// Limits a call, as the layers do.
+const CALL_BYTES_MAX: usize = 4 << 20;
+
+#[derive(Debug, Clone)]
+struct Port {
+    stack: Stack,
+    room: Arc<Room>,
+}
+
+/// Returns the routes of [`PATHS`].
+pub fn router(stack: Stack) -> axum::Router {
+    let room = Arc::default();
+    let routes = PATHS.iter();
+    let router = routes.fold(axum::Router::new(), |all, path| all.route(path, any(serve)));
+    router.with_state(Port { stack, room })
+}
+
+async fn serve(State(port): State<Port>, request: Request) -> Response {
+    let (head, mut body) = request.into_parts();
+    let answer = port.answer(&head, &mut body).await;
+    discard(body).await;
+    let Answer { status, message } = answer.unwrap_or_else(|status| Answer::of_status(&status));
+    let status = StatusCode::from_u16(status).unwrap_or(StatusCode::INTERNAL_SERVER_ERROR);
+    let guards = [
+        // A worker chooses the type of its result. That must not become a page of this node.
+        (header::CONTENT_SECURITY_POLICY, "sandbox"),
+        (header::X_CONTENT_TYPE_OPTIONS, "nosniff"),
+        (header::CACHE_CONTROL, "no-store"),
+    ];
+    (status, message.headers, guards, Body::from(message.body)).into_response()
+}
+
+impl Port {
+    async fn answer(&self, head: &Parts, body: &mut Body) -> Result<Answer, Status> {
+        let call = Call::of(head.uri.path(), head.uri.query().unwrap_or_default());
+        let mut call = call.ok_or_else(|| Status::not_found("not found"))?;
+        if head.method != Method::POST {
+            let text = format!("invalid request method: expected POST, got {}", head.method);
+            return Err(Status::invalid_argument(text));
+        }
+        let sent = Message {
+            headers: head.headers.clone(),
+            ..Message::default()
+        };
+        let timeout = match sent.header(REQUEST_TIMEOUT) {
+            "" => TIMEOUT_MAX,
+            text => parse_duration(text)
+                .ok_or_else(|| Status::invalid_argument("invalid request timeout header"))?,
+        };
+        call.head = sent.head();
+        if call.encoded_len() > HEAD_BYTES_MAX || sent.headers.len() > HEADERS_MAX {
+            return Err(Status::invalid_argument(format!(
+                "the request exceeds the limit of {HEADERS_MAX} headers, or of {HEAD_BYTES_MAX} \
+                 bytes before the body"
+            )));
+        }
+        let client = Client::new(self.stack.clone(), head);
+        call.body = self.room.receive_from(&client, head, body).await?;
+        if call.encoded_len() > CALL_BYTES_MAX {
+            return Err(Status::invalid_argument("http: request body too large"));
+        }
+        let method = call.operation.as_ref().map_or(COMPLETE, |_| DISPATCH);
+        let (path, message) = (format!("/{SERVICE}/{method}"), call.encode_to_vec());
+        drop(call);
+        let grpc = steadfast_gateway::Call::new(&head.headers)?.within(timeout.min(TIMEOUT_MAX));
+        let reply = Reply::decode(grpc.send(client, &path, message).await?);
+        let answer = reply.ok().and_then(Reply::into_answer);
+        let mut answer = answer.ok_or_else(|| Status::internal("the answer is malformed"))?;
+        answer.message.body = self.room.hold(answer.message.body.into())?;
+        Ok(answer)
+    }
+}

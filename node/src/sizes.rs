@@ -114,6 +114,11 @@ impl Sizes {
         part(self.memory_bytes, 8)
     }
 
+    /// Limits the requests of the outgoing calls in flight.
+    pub(crate) fn call_bytes(&self) -> usize {
+        part(self.memory_bytes, 16)
+    }
+
     /// Limits the large answers of reads that wait for their connection.
     pub(crate) fn answer_bytes(&self) -> usize {
         part(self.memory_bytes, 16)

@@ -70,6 +70,10 @@ pub struct Telemetry {
     pub polls_answered: Counter,
     /// Polls that ended empty.
     pub polls_empty: Counter,
+    /// Attempts of outgoing calls that have an outcome.
+    pub outgoing_calls: Counter,
+    /// Those of them that have failed.
+    pub outgoing_call_errors: Counter,
     /// Claims proposed for waiting polls.
     pub claims: Counter,
     /// Reservations sent with proposals.
@@ -150,7 +154,7 @@ impl Telemetry {
 
     /// Writes all counters into a page.
     pub fn render(&self, page: &mut Page) {
-        let counters: [(&str, &Counter); 15] = [
+        let counters: [(&str, &Counter); 17] = [
             ("leader_changes_total", &self.leader_changes),
             ("proposals_total", &self.proposals),
             ("entries_total", &self.entries),
@@ -160,6 +164,8 @@ impl Telemetry {
             ("reads_total", &self.reads),
             ("polls_answered_total", &self.polls_answered),
             ("polls_empty_total", &self.polls_empty),
+            ("outgoing_calls_total", &self.outgoing_calls),
+            ("outgoing_call_errors_total", &self.outgoing_call_errors),
             ("claims_total", &self.claims),
             ("reservations_total", &self.reservations),
             ("tasks_returned_total", &self.returned),

@@ -1,5 +1,8 @@
 //! The answers of a node that does not lead, or that cannot serve.
 
+#[path = "through_a_follower/nexus.rs"]
+mod nexus;
+
 use std::time::Duration;
 use steadfast_proto::temporal::common::v1::{WorkflowExecution, WorkflowType};
 use steadfast_proto::temporal::enums::v1::QueryResultType;

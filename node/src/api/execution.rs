@@ -233,8 +233,10 @@ pub(crate) async fn describe_workflow_execution(
     let is_small =
         run.pending_activities + run.pending_children + callbacks <= SMALL_DESCRIPTION_MAX;
     let read = move || describe::workflow_execution(&view, &run, parent_namespace_id);
-    match is_small {
-        true => read().map_err(to_status),
-        false => Ok(api.shard.readers().once(Lane::Long, read).await?),
-    }
+    let mut described = match is_small {
+        true => read().map_err(to_status)?,
+        false => api.shard.readers().once(Lane::Long, read).await?,
+    };
+    crate::outgoing::show_blocked(&api.shard, namespace.number, &mut described);
+    Ok(described)
 }

@@ -52,6 +52,8 @@ pub(crate) enum Kind {
     /// The node that gets the call answers it. The leader answers all other kinds.
     Local,
     Read,
+    /// A read that may wait for a change of an execution.
+    Wait,
     /// A read that searches many executions.
     List,
     /// A read that waits for a worker.
@@ -70,7 +72,12 @@ pub(crate) enum Kind {
 impl Kind {
     /// Returns whether the call may be sent twice.
     pub(crate) fn changes_nothing(self) -> bool {
-        matches!(self, Self::Read | Self::List | Self::Query)
+        matches!(self, Self::Read | Self::Wait | Self::List | Self::Query)
+    }
+
+    /// Returns whether the duration of a call depends on more than the server.
+    pub(crate) fn may_wait(self) -> bool {
+        matches!(self, Self::Wait | Self::Poll) || self.waits_for_worker()
     }
 
     pub(crate) fn waits_for_worker(self) -> bool {
@@ -104,6 +111,10 @@ impl Rpc {
             .flatten()
     }
 
+    pub(crate) fn named(method: &str) -> Option<&'static Rpc> {
+        BY_NAME.get(method).copied()
+    }
+
     /// Finds the RPC of a path. No call without a row reaches a handler.
     pub(crate) fn of(path: &str) -> Result<&'static Rpc, Status> {
         let parts = path.trim_start_matches('/').split_once('/');
@@ -111,10 +122,7 @@ impl Rpc {
         let Some(known) = Service::named(service) else {
             return Err(Status::unimplemented(format!("unknown service {service}")));
         };
-        let rpc = BY_NAME
-            .get(method)
-            .copied()
-            .filter(|rpc| rpc.service == known);
+        let rpc = Self::named(method).filter(|rpc| rpc.service == known);
         let unknown = || format!("unknown method {method} for service {service}");
         rpc.ok_or_else(|| Status::unimplemented(unknown()))
     }
@@ -193,6 +201,13 @@ mod tests {
         }
         assert_eq!(count, WORKFLOW.len() + OPERATOR.len());
         assert_eq!(BY_NAME.len(), Rpc::all().count(), "names are unique");
+    }
+
+    #[test]
+    fn each_poll_may_wait() {
+        for rpc in Rpc::all().filter(|rpc| rpc.name.starts_with("Poll")) {
+            assert!(rpc.kind.may_wait(), "{}", rpc.name);
+        }
     }
 
     #[test]

@@ -5,13 +5,13 @@
 use super::admin::AdminApi;
 use super::rpc::{Kind, Rpc, Service, answered, rpcs};
 use super::unimplemented::{
-    DEPLOYMENTS, NEXUS, VERSION_RULES, VERSION_SETS, denied, namespaced, plain, tokened,
+    DEPLOYMENTS, NEXUS, VERSION_RULES, VERSION_SETS, denied, namespaced, plain,
 };
 use super::{
     Api, activity_execution, activity_operations, activity_task, admin, api_key, batch, count,
-    execution, history, message, namespace, nexus_endpoint, operator_service, quarantine, schedule,
-    system, task_queue, task_queue_list, test_service, update, update_with_start, visibility,
-    worker, worker_list, workflow_options, workflow_task,
+    execution, history, message, namespace, nexus_endpoint, nexus_task, operator_service,
+    quarantine, schedule, system, task_queue, task_queue_list, test_service, update,
+    update_with_start, visibility, worker, worker_list, workflow_options, workflow_task,
 };
 use crate::access::Right;
 use std::sync::Arc;
@@ -60,12 +60,12 @@ rpcs! { WORKFLOW = Workflow, WorkflowService for Handlers in workflow, answered;
     unpause_workflow_execution(UnpauseWorkflowExecutionRequest) -> UnpauseWorkflowExecutionResponse: Write, Writer = execution::unpause_workflow_execution;
     delete_workflow_execution(DeleteWorkflowExecutionRequest) -> DeleteWorkflowExecutionResponse: Write, Writer = execution::delete_workflow_execution;
     describe_workflow_execution(DescribeWorkflowExecutionRequest) -> DescribeWorkflowExecutionResponse: Read, Reader = execution::describe_workflow_execution;
-    get_workflow_execution_history(GetWorkflowExecutionHistoryRequest) -> GetWorkflowExecutionHistoryResponse: Read, ReaderOrWorker = history::get_workflow_execution_history;
+    get_workflow_execution_history(GetWorkflowExecutionHistoryRequest) -> GetWorkflowExecutionHistoryResponse: Wait, ReaderOrWorker = history::get_workflow_execution_history;
     get_workflow_execution_history_reverse(GetWorkflowExecutionHistoryReverseRequest) -> GetWorkflowExecutionHistoryReverseResponse: Read, Reader = history::get_workflow_execution_history_reverse;
     query_workflow(QueryWorkflowRequest) -> QueryWorkflowResponse: Query, Reader = message::query_workflow;
     respond_query_task_completed(RespondQueryTaskCompletedRequest) -> RespondQueryTaskCompletedResponse: Report, Worker = message::respond_query_task_completed;
     update_workflow_execution(UpdateWorkflowExecutionRequest) -> UpdateWorkflowExecutionResponse: Update, Writer = update::update_workflow_execution;
-    poll_workflow_execution_update(PollWorkflowExecutionUpdateRequest) -> PollWorkflowExecutionUpdateResponse: Read, Reader = update::poll_workflow_execution_update;
+    poll_workflow_execution_update(PollWorkflowExecutionUpdateRequest) -> PollWorkflowExecutionUpdateResponse: Wait, Reader = update::poll_workflow_execution_update;
     execute_multi_operation(ExecuteMultiOperationRequest) -> ExecuteMultiOperationResponse: Update, Writer = update_with_start::execute_multi_operation;
     poll_workflow_task_queue(PollWorkflowTaskQueueRequest) -> PollWorkflowTaskQueueResponse: Poll, Worker = workflow_task::poll_workflow_task_queue;
     respond_workflow_task_completed(RespondWorkflowTaskCompletedRequest) -> RespondWorkflowTaskCompletedResponse: Report, Worker = workflow_task::respond_workflow_task_completed;
@@ -81,8 +81,8 @@ rpcs! { WORKFLOW = Workflow, WorkflowService for Handlers in workflow, answered;
     respond_activity_task_canceled(RespondActivityTaskCanceledRequest) -> RespondActivityTaskCanceledResponse: Report, Worker = activity_task::respond_activity_task_canceled;
     respond_activity_task_canceled_by_id(RespondActivityTaskCanceledByIdRequest) -> RespondActivityTaskCanceledByIdResponse: Report, Worker = activity_task::respond_activity_task_canceled_by_id;
     start_activity_execution(StartActivityExecutionRequest) -> StartActivityExecutionResponse: Write, Writer, StandaloneActivities = activity_execution::start_activity_execution;
-    describe_activity_execution(DescribeActivityExecutionRequest) -> DescribeActivityExecutionResponse: Read, Reader = activity_execution::describe_activity_execution;
-    poll_activity_execution(PollActivityExecutionRequest) -> PollActivityExecutionResponse: Read, Reader = activity_execution::poll_activity_execution;
+    describe_activity_execution(DescribeActivityExecutionRequest) -> DescribeActivityExecutionResponse: Wait, Reader = activity_execution::describe_activity_execution;
+    poll_activity_execution(PollActivityExecutionRequest) -> PollActivityExecutionResponse: Wait, Reader = activity_execution::poll_activity_execution;
     request_cancel_activity_execution(RequestCancelActivityExecutionRequest) -> RequestCancelActivityExecutionResponse: Write, Writer, StandaloneActivities = activity_execution::request_cancel_activity_execution;
     terminate_activity_execution(TerminateActivityExecutionRequest) -> TerminateActivityExecutionResponse: Write, Writer, StandaloneActivities = activity_execution::terminate_activity_execution;
     delete_activity_execution(DeleteActivityExecutionRequest) -> DeleteActivityExecutionResponse: Write, Writer, StandaloneActivities = activity_execution::delete_activity_execution;
@@ -142,7 +142,7 @@ rpcs! { WORKFLOW = Workflow, WorkflowService for Handlers in workflow, answered;
     validate_worker_deployment_version_compute_config(ValidateWorkerDeploymentVersionComputeConfigRequest) -> ValidateWorkerDeploymentVersionComputeConfigResponse: Read, Reader = namespaced!();
     update_worker_deployment_version_metadata(UpdateWorkerDeploymentVersionMetadataRequest) -> UpdateWorkerDeploymentVersionMetadataResponse: Write, Writer = namespaced!();
     set_worker_deployment_manager(SetWorkerDeploymentManagerRequest) -> SetWorkerDeploymentManagerResponse: Write, Writer = namespaced!(|request| request.identity.is_empty() => "Identity is required");
-    poll_nexus_task_queue(PollNexusTaskQueueRequest) -> PollNexusTaskQueueResponse: Report, Worker = namespaced!(|request| request.task_queue.is_none() => "taskQueue is not set");
+    poll_nexus_task_queue(PollNexusTaskQueueRequest) -> PollNexusTaskQueueResponse: Poll, Worker = nexus_task::poll_nexus_task_queue;
     create_workflow_rule(CreateWorkflowRuleRequest) -> CreateWorkflowRuleResponse: Write, Writer = namespaced!("method CreateWorkflowRule not supported");
     describe_workflow_rule(DescribeWorkflowRuleRequest) -> DescribeWorkflowRuleResponse: Read, Reader = namespaced!("method DescribeWorkflowRule not supported");
     delete_workflow_rule(DeleteWorkflowRuleRequest) -> DeleteWorkflowRuleResponse: Write, Writer = namespaced!("method DeleteWorkflowRule not supported");
@@ -151,21 +151,21 @@ rpcs! { WORKFLOW = Workflow, WorkflowService for Handlers in workflow, answered;
     fetch_worker_config(FetchWorkerConfigRequest) -> FetchWorkerConfigResponse: Read, Reader = namespaced!("FetchWorkerConfig command is not enabled.");
     update_worker_config(UpdateWorkerConfigRequest) -> UpdateWorkerConfigResponse: Write, Writer = namespaced!("UpdateWorkerConfig command is not enabled.");
     start_nexus_operation_execution(StartNexusOperationExecutionRequest) -> StartNexusOperationExecutionResponse: Write, Writer = namespaced!(NEXUS);
-    describe_nexus_operation_execution(DescribeNexusOperationExecutionRequest) -> DescribeNexusOperationExecutionResponse: Read, Reader = namespaced!(NEXUS);
-    poll_nexus_operation_execution(PollNexusOperationExecutionRequest) -> PollNexusOperationExecutionResponse: Read, Reader = namespaced!(NEXUS);
+    describe_nexus_operation_execution(DescribeNexusOperationExecutionRequest) -> DescribeNexusOperationExecutionResponse: Wait, Reader = namespaced!(NEXUS);
+    poll_nexus_operation_execution(PollNexusOperationExecutionRequest) -> PollNexusOperationExecutionResponse: Wait, Reader = namespaced!(NEXUS);
     list_nexus_operation_executions(ListNexusOperationExecutionsRequest) -> ListNexusOperationExecutionsResponse: List, Reader = namespaced!(NEXUS);
     count_nexus_operation_executions(CountNexusOperationExecutionsRequest) -> CountNexusOperationExecutionsResponse: List, Reader = namespaced!(NEXUS);
     request_cancel_nexus_operation_execution(RequestCancelNexusOperationExecutionRequest) -> RequestCancelNexusOperationExecutionResponse: Write, Writer = namespaced!(NEXUS);
     terminate_nexus_operation_execution(TerminateNexusOperationExecutionRequest) -> TerminateNexusOperationExecutionResponse: Write, Writer = namespaced!(NEXUS);
     delete_nexus_operation_execution(DeleteNexusOperationExecutionRequest) -> DeleteNexusOperationExecutionResponse: Write, Writer = namespaced!(NEXUS);
-    poll_workflow_execution_time_skipping(PollWorkflowExecutionTimeSkippingRequest) -> PollWorkflowExecutionTimeSkippingResponse: Read, Reader = namespaced!("The Time-Skipping feature is not enabled for namespace.");
+    poll_workflow_execution_time_skipping(PollWorkflowExecutionTimeSkippingRequest) -> PollWorkflowExecutionTimeSkippingResponse: Wait, Reader = namespaced!("The Time-Skipping feature is not enabled for namespace.");
     update_worker_build_id_compatibility(UpdateWorkerBuildIdCompatibilityRequest) -> UpdateWorkerBuildIdCompatibilityResponse: Write, Writer = denied!(VERSION_SETS);
     get_worker_build_id_compatibility(GetWorkerBuildIdCompatibilityRequest) -> GetWorkerBuildIdCompatibilityResponse: Read, Reader = denied!(VERSION_SETS);
     update_worker_versioning_rules(UpdateWorkerVersioningRulesRequest) -> UpdateWorkerVersioningRulesResponse: Write, Writer = denied!(VERSION_RULES);
     get_worker_versioning_rules(GetWorkerVersioningRulesRequest) -> GetWorkerVersioningRulesResponse: Read, Reader = denied!(VERSION_RULES);
     get_worker_task_reachability(GetWorkerTaskReachabilityRequest) -> GetWorkerTaskReachabilityResponse: Read, Reader = denied!(VERSION_RULES);
-    respond_nexus_task_completed(RespondNexusTaskCompletedRequest) -> RespondNexusTaskCompletedResponse: Report, Worker = tokened!();
-    respond_nexus_task_failed(RespondNexusTaskFailedRequest) -> RespondNexusTaskFailedResponse: Report, Worker = tokened!();
+    respond_nexus_task_completed(RespondNexusTaskCompletedRequest) -> RespondNexusTaskCompletedResponse: Report, Worker = nexus_task::respond_nexus_task_completed;
+    respond_nexus_task_failed(RespondNexusTaskFailedRequest) -> RespondNexusTaskFailedResponse: Report, Worker = nexus_task::respond_nexus_task_failed;
 }
 
 rpcs! { OPERATOR = Operator, OperatorService for Handlers in operator, answered;

@@ -8,6 +8,7 @@ use tonic::{Request, Status};
 
 /// Clients and the versions of them that the server accepts. Other clients are not checked.
 pub(crate) const SUPPORTED_CLIENTS: &[(&str, &str)] = &[
+    ("Nexus-go-sdk", "<2.0.0"),
     ("temporal-cli", "<2.0.0"),
     ("temporal-go", "<2.0.0"),
     ("temporal-java", "<2.0.0"),
@@ -38,7 +39,7 @@ pub(crate) async fn get_system_info(
             eager_workflow_start: true,
             sdk_metadata: true,
             count_group_by_execution_status: true,
-            nexus: false,
+            nexus: meta.follows(Rule::Nexus),
             server_scaled_deployments: false,
             server_scaled_provider_cloud_run: false,
         }),

@@ -51,12 +51,7 @@ pub(crate) async fn describe_task_queue(
     };
     let sticky = request.task_queue.as_ref().is_some_and(is_sticky);
     let Some(kind) = kind(request.task_queue_type) else {
-        let nexus = request.task_queue_type == i32::from(TaskQueueType::Nexus);
-        let versioning_info = nexus.then(versioning_info);
-        return Ok(wire::DescribeTaskQueueResponse {
-            versioning_info,
-            ..Default::default()
-        });
+        return Ok(Default::default());
     };
     let rates = api.queue_rates(&key(kind));
     let by_priority = if request.report_stats || request.include_task_queue_status {
@@ -196,7 +191,8 @@ fn kind(task_queue_type: i32) -> Option<TaskKind> {
     match TaskQueueType::try_from(task_queue_type) {
         Ok(TaskQueueType::Unspecified | TaskQueueType::Workflow) => Some(TaskKind::Workflow),
         Ok(TaskQueueType::Activity) => Some(TaskKind::Activity),
-        Ok(TaskQueueType::Nexus) | Err(_) => None,
+        Ok(TaskQueueType::Nexus) => Some(TaskKind::Nexus),
+        Err(_) => None,
     }
 }
 

@@ -2,7 +2,6 @@
 //! field as Temporal does, then returns an error. The table in `service.rs` calls these macros with
 //! the handlers' state, the request and the RPC's name, followed by the arguments of the row.
 
-use super::status::invalid;
 use super::{Api, RequiredState};
 use tonic::Status;
 
@@ -38,15 +37,6 @@ macro_rules! denied {
     }};
 }
 
-/// Answers an RPC that carries a task token.
-macro_rules! tokened {
-    ($api:expr, $request:expr, $name:expr;) => {{
-        let (namespace, token) = (&$request.namespace, &$request.task_token);
-        let error = plain!($api, $request, $name;);
-        $crate::api::unimplemented::after_token($api, namespace, token, error).await
-    }};
-}
-
 /// Answers without any check.
 macro_rules! plain {
     ($api:expr, $request:expr, $name:expr;) => {
@@ -57,19 +47,10 @@ macro_rules! plain {
     };
 }
 
-pub(super) use {denied, namespaced, plain, tokened};
+pub(super) use {denied, namespaced, plain};
 
 /// Returns `error` if the namespace is right.
 pub(super) async fn after_namespace(api: &Api, namespace: &str, error: Status) -> Status {
     let found = api.namespace(namespace, RequiredState::Open).await;
     found.err().unwrap_or(error)
-}
-
-/// Returns `error` if the namespace is right and the token is set.
-pub(super) async fn after_token(api: &Api, namespace: &str, token: &[u8], error: Status) -> Status {
-    match api.namespace_fence(namespace).await {
-        Err(status) => status,
-        Ok(_) if token.is_empty() => invalid("Task token not set on request."),
-        Ok(_) => error,
-    }
 }

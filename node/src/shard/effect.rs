@@ -42,7 +42,6 @@ impl Core {
                         office.matching.forget_poller(&queues, &identity);
                     }
                 }
-                (Effect::CallReady(_), _) => {}
                 (Effect::ApiKeyRevoked, _) => self.revocations.send_replace(()),
                 (Effect::TaskQueued { queue } | Effect::RoutingChanged(queue), Some(office)) => {
                     office.matching.task_queued(&queue);
@@ -52,6 +51,7 @@ impl Core {
                     office.queries.workflow_task_ended(&run);
                 }
                 (Effect::DueAt(at), Some(office)) => office.alarm.wake_if_earlier(at),
+                (Effect::CallReady(destination), Some(office)) => office.calls.wake(destination),
                 (Effect::OutboxReady(_), Some(office)) => office.outbox.wake(),
                 (Effect::QueueConfigChanged { queue }, Some(office)) => {
                     self.limit_rate(office, &queue);
@@ -64,6 +64,7 @@ impl Core {
                     | Effect::WorkflowTaskEnded { .. }
                     | Effect::DueAt(_)
                     | Effect::OutboxReady(_)
+                    | Effect::CallReady(_)
                     | Effect::DeleteRun(_)
                     | Effect::BatchJobStarted
                     | Effect::RoutingChanged(_)

@@ -138,10 +138,18 @@ impl Shard {
 }
 
 impl Core {
+    pub(crate) fn skips_time(&self) -> bool {
+        self.time_skipping.get().is_some()
+    }
+
     fn is_busy(&self, office: &Office) -> Result<bool, Fault> {
         let (_, held) = office.matching.counts();
         let is_proposing = held > 0 || !office.pending.is_empty();
-        if !office.serves() || is_proposing || office.alarm.has_deletions() {
+        if !office.serves()
+            || is_proposing
+            || office.alarm.has_deletions()
+            || office.calls.is_busy()
+        {
             return Ok(true);
         }
         // Read after the check of pending proposals, so that the view contains their changes.

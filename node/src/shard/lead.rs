@@ -3,7 +3,7 @@
 
 use super::{Class, Core, Office, Unavailable};
 use super::{lost_tasks, mark, propose, soundness};
-use crate::{batch, outbox, timers};
+use crate::{batch, outbox, outgoing, timers};
 use std::collections::BTreeSet;
 use std::time::Duration;
 use steadfast_engine::id::QueueKey;
@@ -146,6 +146,7 @@ async fn lead(core: &Core, office: &Office, meta: &Meta) {
     tokio::join!(
         timers::run(core, office),
         outbox::run(core, office),
+        outgoing::run(core, office),
         batch::run(core, office),
         mark::propose(core, office),
         lost_tasks::watch(core, office),

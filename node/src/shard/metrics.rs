@@ -22,6 +22,7 @@ pub(super) fn render(core: &Core, page: &mut Page) {
     page.gauge("polls_waiting", waiting as u64);
     page.gauge("polls_held", held as u64);
     page.gauge("queries_waiting", queries as u64);
+    render_calls(core, page);
     page.gauge("applied_index", *core.applied.borrow());
     let reach = core.raft().map(|raft| raft.reach()).unwrap_or_default();
     // A leader that is cut off stays in office until it hears of another one.
@@ -131,4 +132,13 @@ pub(super) async fn count_leaders(core: &Core) {
         core.record_leader(leader, term);
         core.telemetry.leader_changes.add(1);
     }
+}
+
+fn render_calls(core: &Core, page: &mut Page) {
+    let counts = core.as_leader(|office| (office.calls.counts(), office.nexus_tasks.count()));
+    let (calls, tasks) = counts.unwrap_or_default();
+    page.gauge("nexus_tasks", tasks as u64);
+    page.gauge("nexus_queues_without_worker", calls.unserved_queues as u64);
+    page.gauge("outgoing_calls_in_flight", calls.in_flight as u64);
+    page.gauge("outgoing_breakers_open", calls.open_breakers as u64);
 }

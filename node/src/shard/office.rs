@@ -16,7 +16,9 @@ use super::pending::Pending;
 use super::propose::Queued;
 use crate::batch::BatchJobs;
 use crate::matching::Matching;
+use crate::nexus_tasks::NexusTasks;
 use crate::outbox::Outbox;
+use crate::outgoing::Calls;
 use crate::queries::Queries;
 use crate::sizes::Sizes;
 use crate::timers::Alarm;
@@ -40,6 +42,8 @@ pub(crate) struct Office {
     pub(crate) queries: Queries,
     pub(crate) alarm: Alarm,
     pub(crate) outbox: Outbox,
+    pub(crate) calls: Calls,
+    pub(crate) nexus_tasks: NexusTasks,
     pub(crate) batch_jobs: BatchJobs,
     pub(crate) workers: Workers,
     /// False while the first leader sets up the cluster. Clients must wait then.
@@ -65,6 +69,8 @@ impl Office {
             queries: Queries::new(id, sizes.query_bytes),
             alarm: Alarm::default(),
             outbox: Outbox::default(),
+            calls: Calls::default(),
+            nexus_tasks: NexusTasks::new(sizes.request_bytes()),
             batch_jobs: BatchJobs::default(),
             workers: Workers::new(sizes.worker_bytes),
             serves: AtomicBool::new(false),

@@ -1,8 +1,9 @@
 //! The parts that a shard is built from.
 
-use super::StateRecord;
+use super::{Shard, StateRecord};
 use crate::clock::Clock;
 use crate::entropy::Entropy;
+use crate::outgoing::Outbound;
 use crate::sizes::Sizes;
 use std::sync::Arc;
 use steadfast_engine::read::namespace;
@@ -80,4 +81,12 @@ pub struct ShardParts {
     pub sizes: Sizes,
     /// The newest engine version that this node knows.
     pub engine_version: u32,
+}
+
+impl Shard {
+    /// Sets what makes the calls to URLs outside the cluster. Without it, those calls fail.
+    pub fn set_outbound(&self, outbound: Arc<dyn Outbound>) {
+        let is_first = self.core.outbound.set(outbound).is_ok();
+        assert!(is_first, "a node has one way out");
+    }
 }

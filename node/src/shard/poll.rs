@@ -5,7 +5,7 @@ use super::{Core, Office, Unavailable};
 use crate::matching::DirectTask;
 use std::time::Duration;
 use steadfast_engine::effect::AssignedTask;
-use steadfast_engine::id::{PollId, QueueKey, WorkerVersion};
+use steadfast_engine::id::{PollId, QueueKey, TaskKind, WorkerVersion};
 use tokio::sync::oneshot;
 use tokio::time::{Instant, sleep_until, timeout};
 
@@ -54,7 +54,10 @@ impl Core {
         let now = self.time.clock().wall();
         let answer = self.as_leader(|office| {
             let answer = office.matching.register(&poll, deadline, now)?;
-            self.request_claims(office, &poll.queue);
+            match poll.queue.kind {
+                TaskKind::Workflow | TaskKind::Activity => self.request_claims(office, &poll.queue),
+                TaskKind::Nexus => office.calls.polled(&poll.queue),
+            }
             Ok::<_, Unavailable>(answer)
         });
         let mut registered = Registered {

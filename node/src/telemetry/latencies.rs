@@ -1,17 +1,9 @@
 //! The durations of the calls that do not wait, from the histograms of all methods.
 
 use super::catalog::BUCKETS;
+use crate::api::rpc::Rpc;
 use prometheus::HistogramVec;
 use prometheus::core::Collector;
-
-/// Besides polls, these methods wait for a worker or for an event.
-const WAITING_METHODS: [&str; 5] = [
-    "DescribeActivityExecution",
-    "ExecuteMultiOperation",
-    "GetWorkflowExecutionHistory",
-    "QueryWorkflow",
-    "UpdateWorkflowExecution",
-];
 
 /// A histogram of calls.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
@@ -24,7 +16,7 @@ pub(crate) struct Latencies {
 impl Latencies {
     /// Adds up histograms whose label is the method.
     pub(super) fn of(durations: &HistogramVec) -> Self {
-        let waits = |name: &str| name.starts_with("Poll") || WAITING_METHODS.contains(&name);
+        let waits = |name: &str| Rpc::named(name).is_some_and(|rpc| rpc.kind.may_wait());
         let (families, mut sum) = (durations.collect(), Self::default());
         for method in families.iter().flat_map(|family| family.get_metric()) {
             if method.get_label().iter().any(|label| waits(label.value())) {

@@ -176,6 +176,7 @@ fn task_kind(value: &Value) -> Option<TaskKind> {
         (Some("activity" | "task_queue_type_activity"), _) | (_, Some(2)) => {
             Some(TaskKind::Activity)
         }
+        (Some("nexus" | "task_queue_type_nexus"), _) | (_, Some(3)) => Some(TaskKind::Nexus),
         _ => None,
     }
 }

@@ -123,7 +123,7 @@ impl Forwarder {
         };
         match (call.rpc.kind, is_forwarded) {
             (Kind::Local, _) => self.local(Request::from_parts(held.parts, call.body)).await,
-            (Kind::Read | Kind::List, _) => self.read(&held).await,
+            (Kind::Read | Kind::Wait | Kind::List, _) => self.read(&held).await,
             (Kind::Poll, false) => self.poll_for_worker(held).await,
             (Kind::Shutdown, false) => {
                 let answer = self.forward(&held).await;

@@ -10,6 +10,8 @@ use http::{HeaderMap, HeaderValue};
 use prost::Message;
 use std::io::Read;
 use steadfast_engine::causes;
+use steadfast_engine::id::{NamespaceNumber, RunRef};
+use steadfast_engine::outgoing::CallbackToken;
 use steadfast_proto::temporal::failure::v1::Failure;
 use steadfast_proto::temporal::protocol::v1 as protocol;
 use steadfast_proto::temporal::workflowservice::v1::{
@@ -30,7 +32,13 @@ pub fn tokens() -> Vec<Vec<u8>> {
         b"\x51\x02",
         b"\x61\x02\x04",
     ];
-    tokens.map(<[u8]>::to_vec).into()
+    let callback = CallbackToken {
+        run: RunRef::workflow(NamespaceNumber(1), "order".to_owned(), 7),
+        scheduled_event_id: 5,
+        request_id: "request".to_owned(),
+    };
+    let tokens = tokens.into_iter().map(<[u8]>::to_vec);
+    tokens.chain([callback.to_text().into_bytes()]).collect()
 }
 
 /// Checks that a token has only one kind, and that its encoding can be read again.
@@ -52,8 +60,12 @@ fn encode_again(input: &[u8]) -> Vec<Bytes> {
     let list = token::read_list(input).ok().flatten();
     let namespaces = token::read_namespaces(input).ok().flatten();
     let activity = token::read_activity(input).ok().flatten();
+    let callback = str::from_utf8(input)
+        .ok()
+        .and_then(CallbackToken::from_text);
     let all = [
         task,
+        callback.map(|token| token.to_text().into()),
         history(false).as_ref().map(token::history),
         history(true).as_ref().map(token::history),
         list.as_ref().map(token::list),

@@ -87,7 +87,7 @@ impl Limit {
             .map(|it| it.number);
         let rate = match rpc.kind {
             Kind::List => Some(&LISTS),
-            Kind::Read | Kind::Query | Kind::Write | Kind::Update => Some(&NAMESPACE),
+            Kind::Read | Kind::Wait | Kind::Query | Kind::Write | Kind::Update => Some(&NAMESPACE),
             Kind::Local | Kind::Poll | Kind::Report | Kind::Shutdown => None,
         };
         if let Some(keys) = rate {

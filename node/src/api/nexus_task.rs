@@ -1,0 +1,152 @@
+//! The polls and answers of Nexus workers.
+
+use super::call::Call;
+use super::status::{convert_unavailable, invalid, not_found};
+use super::token::{self, AnyTask, DirectToken};
+use super::{Api, RequiredState, scaling, validate};
+use crate::nexus_tasks::Answer;
+use crate::shard::{DirectTask, Office, Poll, Polled, Unavailable};
+use serde::de::IgnoredAny;
+use steadfast_engine::id::{QueueKey, TaskKind};
+use steadfast_nexus::failure;
+use steadfast_proto::temporal::nexus::v1 as nexus;
+use steadfast_proto::temporal::nexus::v1::start_operation_response::Variant;
+use steadfast_proto::temporal::workflowservice::v1 as wire;
+use tokio::time::Instant;
+use tonic::{Request, Status};
+
+const EXPIRED: &str = "Nexus task not found or already expired";
+/// Temporal's limit of an operation's token.
+const OPERATION_TOKEN_BYTES_MAX: usize = 4_096;
+
+#[expect(deprecated, reason = "workers of older SDKs send their build id there")]
+pub(crate) async fn poll_nexus_task_queue(
+    api: &Api,
+    request: Request<wire::PollNexusTaskQueueRequest>,
+) -> Result<wire::PollNexusTaskQueueResponse, Status> {
+    let call = Call::of(&request);
+    let request = request.into_inner();
+    let deadline = call.worker_poll_deadline()?;
+    let namespace = api
+        .namespace(&request.namespace, RequiredState::Open)
+        .await?
+        .number;
+    let limits = api.limits()?;
+    let queue = validate::polled_task_queue(request.task_queue.as_ref(), &limits)?;
+    validate::id_length(&request.identity, "Identity", &limits)?;
+    let worker = validate::worker_version(
+        request.worker_version_capabilities.as_ref(),
+        request.deployment_options.as_ref(),
+    )?;
+    let poll = Poll {
+        id: call.poll.unwrap_or_else(|| api.shard.next_poll_id()),
+        queue: QueueKey::new(namespace, TaskKind::Nexus, &queue.name),
+        sticky: false,
+        identity: request.identity,
+        worker,
+        tasks_per_second: None,
+    };
+    for heartbeat in request.worker_heartbeat {
+        // A full list must not keep the worker from its tasks.
+        api.shard
+            .as_leader(|office| office.workers.record(namespace, heartbeat).ok());
+    }
+    let begun = Instant::now();
+    let Some(Polled::Direct(DirectTask::Nexus(id))) = api.poll(poll, deadline).await? else {
+        return Ok(Default::default());
+    };
+    let Some(Some(request)) = api.shard.as_leader(|office| office.nexus_tasks.take(&id)) else {
+        return Ok(Default::default());
+    };
+    Ok(wire::PollNexusTaskQueueResponse {
+        task_token: token::direct(&DirectToken { namespace, id }),
+        request: Some(request),
+        poller_scaling_decision: scaling::waited_long(begun.elapsed()),
+        ..Default::default()
+    })
+}
+
+pub(crate) async fn respond_nexus_task_completed(
+    api: &Api,
+    request: Request<wire::RespondNexusTaskCompletedRequest>,
+) -> Result<wire::RespondNexusTaskCompletedResponse, Status> {
+    let request = request.into_inner();
+    let token = read_token(api, &request.namespace, &request.task_token).await?;
+    let response = request.response.unwrap_or_default();
+    if let Some(nexus::response::Variant::StartOperation(start)) = &response.variant {
+        start.variant.as_ref().map(check_start).transpose()?;
+    }
+    respond(api, &token, Ok(response)).await?;
+    Ok(wire::RespondNexusTaskCompletedResponse {})
+}
+
+#[expect(deprecated, reason = "older SDKs send the error in this form")]
+pub(crate) async fn respond_nexus_task_failed(
+    api: &Api,
+    request: Request<wire::RespondNexusTaskFailedRequest>,
+) -> Result<wire::RespondNexusTaskFailedResponse, Status> {
+    let request = request.into_inner();
+    let token = read_token(api, &request.namespace, &request.task_token).await?;
+    let failure = match (request.failure, request.error) {
+        (Some(failure), _) if failure::handler_info(&failure).is_some() => failure,
+        (Some(_), _) => {
+            return Err(invalid(
+                "request Failure must contain error or failure with NexusHandlerFailureInfo",
+            ));
+        }
+        (None, Some(error)) => failure::from_handler_error(&error),
+        (None, None) => return Err(invalid("request must contain error or failure")),
+    };
+    respond(api, &token, Err(failure)).await?;
+    Ok(wire::RespondNexusTaskFailedResponse {})
+}
+
+#[expect(deprecated, reason = "older SDKs answer in these forms")]
+fn check_start(start: &Variant) -> Result<(), Status> {
+    match start {
+        Variant::AsyncSuccess(success) => {
+            let tokens = [&success.operation_token, &success.operation_id];
+            match tokens
+                .into_iter()
+                .find(|it| !it.is_empty())
+                .map(String::len)
+            {
+                // The spelling is Temporal's.
+                None => Err(invalid("missing opration token in response")),
+                Some(length) if length > OPERATION_TOKEN_BYTES_MAX => Err(invalid(format!(
+                    "operation token length exceeds allowed limit ({length}/{OPERATION_TOKEN_BYTES_MAX})"
+                ))),
+                Some(_) => Ok(()),
+            }
+        }
+        Variant::OperationError(error) => {
+            let details = error.failure.as_ref().map(|failure| &failure.details);
+            let details = details.filter(|details| !details.is_empty());
+            match details.map(|details| serde_json::from_slice::<IgnoredAny>(details)) {
+                Some(Err(_)) => Err(invalid("failure details must be JSON serializable")),
+                Some(Ok(_)) | None => Ok(()),
+            }
+        }
+        Variant::SyncSuccess(_) | Variant::Failure(_) => Ok(()),
+    }
+}
+
+async fn read_token(api: &Api, namespace: &str, token: &[u8]) -> Result<DirectToken, Status> {
+    let fence = api.namespace_fence(namespace).await?;
+    match token::read_task(token, &api.shard.view())? {
+        AnyTask::Direct(token) => fence.check(token.namespace).map(|()| token),
+        AnyTask::Task(_) => Err(not_found(EXPIRED)),
+    }
+}
+
+/// Returns when the caller has the answer. For a workflow, that is after the commit.
+async fn respond(api: &Api, token: &DirectToken, answer: Answer) -> Result<(), Status> {
+    let respond = |office: &Office| {
+        office
+            .nexus_tasks
+            .respond(token.namespace, &token.id, answer)
+    };
+    let confirmed = api.shard.as_leader(respond).flatten();
+    let confirmed = confirmed.ok_or_else(|| not_found(EXPIRED))?.await;
+    confirmed.map_err(|_| convert_unavailable(Unavailable::Unknown))
+}

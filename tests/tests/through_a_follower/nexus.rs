@@ -1,0 +1,208 @@
+//! Nexus tasks reach their workers through any node, and outlast the leader.
+
+use super::{PATIENCE, with_timeout};
+use steadfast_proto::temporal::command::v1::command::Attributes;
+use steadfast_proto::temporal::command::v1::{Command, ScheduleNexusOperationCommandAttributes};
+use steadfast_proto::temporal::common::v1::{WorkflowExecution, WorkflowType};
+use steadfast_proto::temporal::enums::v1::{
+    CommandType, PendingNexusOperationState, TaskQueueType,
+};
+use steadfast_proto::temporal::nexus::v1::{
+    self as nexus, endpoint_target, request, response, start_operation_response,
+};
+use steadfast_proto::temporal::operatorservice::v1::CreateNexusEndpointRequest;
+use steadfast_proto::temporal::operatorservice::v1::operator_service_client::OperatorServiceClient;
+use steadfast_proto::temporal::taskqueue::v1::TaskQueue;
+use steadfast_proto::temporal::workflow::v1::PendingNexusOperationInfo;
+use steadfast_proto::temporal::workflowservice::v1 as wire;
+use steadfast_proto::temporal::workflowservice::v1::workflow_service_client::WorkflowServiceClient;
+use steadfast_tests::cluster::{Cluster, connect};
+use steadfast_tests::{Error, wait_for};
+use tonic::transport::Channel;
+use tonic::{Code, Status};
+
+type Client = WorkflowServiceClient<Channel>;
+type Task = wire::PollNexusTaskQueueResponse;
+
+fn queue(name: &str) -> Option<TaskQueue> {
+    Some(TaskQueue {
+        name: name.to_owned(),
+        ..TaskQueue::default()
+    })
+}
+
+/// Creates an endpoint, and a workflow that calls it. Both have the name of the endpoint's queue.
+async fn call(cluster: &Cluster, node: u64, name: &str) -> Result<(), Error> {
+    let worker = endpoint_target::Worker {
+        namespace: "default".to_owned(),
+        task_queue: name.to_owned(),
+    };
+    let spec = Some(nexus::EndpointSpec {
+        name: name.to_owned(),
+        description: None,
+        target: Some(nexus::EndpointTarget {
+            variant: Some(endpoint_target::Variant::Worker(worker)),
+        }),
+    });
+    let mut operator = OperatorServiceClient::new(connect(&cluster.addresses(node).grpc).await?);
+    operator
+        .create_nexus_endpoint(CreateNexusEndpointRequest { spec })
+        .await?;
+    let mut client = cluster.service(node).await?;
+    let start = wire::StartWorkflowExecutionRequest {
+        namespace: "default".to_owned(),
+        workflow_id: name.to_owned(),
+        workflow_type: Some(WorkflowType {
+            name: "calls".to_owned(),
+        }),
+        task_queue: queue(name),
+        request_id: "start".to_owned(),
+        request_eager_execution: true,
+        ..Default::default()
+    };
+    let started = client.start_workflow_execution(start).await?.into_inner();
+    let attributes = ScheduleNexusOperationCommandAttributes {
+        endpoint: name.to_owned(),
+        service: "parcels".to_owned(),
+        operation: "ship".to_owned(),
+        ..Default::default()
+    };
+    let completion = wire::RespondWorkflowTaskCompletedRequest {
+        task_token: started.eager_workflow_task.unwrap_or_default().task_token,
+        commands: vec![Command {
+            command_type: CommandType::ScheduleNexusOperation.into(),
+            attributes: Some(Attributes::ScheduleNexusOperationCommandAttributes(
+                attributes,
+            )),
+            ..Command::default()
+        }],
+        ..Default::default()
+    };
+    client.respond_workflow_task_completed(completion).await?;
+    Ok(())
+}
+
+async fn poll(mut client: Client, name: &str) -> Result<Task, Status> {
+    let poll = wire::PollNexusTaskQueueRequest {
+        namespace: "default".to_owned(),
+        task_queue: queue(name),
+        identity: "handler".to_owned(),
+        worker_instance_key: "handler-1".to_owned(),
+        ..Default::default()
+    };
+    Ok(client
+        .poll_nexus_task_queue(with_timeout(poll))
+        .await?
+        .into_inner())
+}
+
+async fn succeed(mut client: Client, task: &Task) -> Result<(), Status> {
+    let variant = Some(start_operation_response::Variant::SyncSuccess(
+        Default::default(),
+    ));
+    let variant = Some(response::Variant::StartOperation(
+        nexus::StartOperationResponse { variant },
+    ));
+    let answer = wire::RespondNexusTaskCompletedRequest {
+        task_token: task.task_token.clone(),
+        response: Some(nexus::Response { variant }),
+        ..Default::default()
+    };
+    client.respond_nexus_task_completed(answer).await.map(drop)
+}
+
+async fn pending(mut client: Client, name: &str) -> Result<Vec<PendingNexusOperationInfo>, Status> {
+    let request = wire::DescribeWorkflowExecutionRequest {
+        namespace: "default".to_owned(),
+        execution: Some(WorkflowExecution {
+            workflow_id: name.to_owned(),
+            run_id: String::new(),
+        }),
+    };
+    let described = client.describe_workflow_execution(request).await?;
+    Ok(described.into_inner().pending_nexus_operations)
+}
+
+fn request_id(task: &Task) -> &str {
+    match task.request.as_ref().and_then(|it| it.variant.as_ref()) {
+        Some(request::Variant::StartOperation(start)) => &start.request_id,
+        other => panic!("no start: {other:?}"),
+    }
+}
+
+#[tokio::test]
+async fn the_next_leader_repeats_a_call_and_only_its_answer_counts() -> Result<(), Error> {
+    let mut cluster = Cluster::start(3).await?;
+    let leader = cluster.leader().await?;
+    let client = cluster.service(leader % 3 + 1).await?;
+    call(&cluster, leader, "shipping").await?;
+    let first = poll(client.clone(), "shipping").await?;
+    cluster.kill(leader)?;
+    let second = poll(client.clone(), "shipping").await?;
+    assert_eq!(request_id(&first), request_id(&second));
+    let late = succeed(client.clone(), &first).await;
+    assert_eq!(late.map_err(|status| status.code()), Err(Code::NotFound));
+    succeed(client.clone(), &second).await?;
+    assert_eq!(pending(client.clone(), "shipping").await?, []);
+
+    let mut idle = tokio::spawn(poll(client.clone(), "idle"));
+    let describe = wire::DescribeTaskQueueRequest {
+        namespace: "default".to_owned(),
+        task_queue: queue("idle"),
+        task_queue_type: TaskQueueType::Nexus.into(),
+        ..Default::default()
+    };
+    wait_for(PATIENCE, async || {
+        let described = client.clone().describe_task_queue(describe.clone()).await?;
+        let has_poller = !described.get_ref().pollers.is_empty();
+        has_poller
+            .then_some(())
+            .ok_or_else(|| Error::TimedOut("no poller".to_owned()))
+    })
+    .await?;
+    let shutdown = wire::ShutdownWorkerRequest {
+        namespace: "default".to_owned(),
+        worker_instance_key: "handler-1".to_owned(),
+        ..Default::default()
+    };
+    client.clone().shutdown_worker(shutdown).await?;
+    let ended = tokio::time::timeout(PATIENCE / 2, &mut idle).await;
+    assert!(matches!(ended, Ok(Ok(Ok(task))) if task.task_token.is_empty()));
+    Ok(())
+}
+
+#[tokio::test]
+#[expect(deprecated, reason = "the shorter form of a handler error")]
+async fn a_failing_endpoint_is_blocked_and_holds_up_no_other() -> Result<(), Error> {
+    let quick = "--dynamic-config-value=component.nexusoperations.retryPolicy.maxInterval=\"10ms\"";
+    let cluster = Cluster::start_with(1, &[quick]).await?;
+    let mut client = cluster.service(1).await?;
+    call(&cluster, 1, "unserved").await?;
+    call(&cluster, 1, "failing").await?;
+    for _ in 0..6 {
+        let failure = wire::RespondNexusTaskFailedRequest {
+            task_token: poll(client.clone(), "failing").await?.task_token,
+            error: Some(nexus::HandlerError {
+                error_type: "UNAVAILABLE".to_owned(),
+                ..Default::default()
+            }),
+            ..Default::default()
+        };
+        client.respond_nexus_task_failed(failure).await?;
+    }
+    wait_for(PATIENCE, async || {
+        let operation = pending(client.clone(), "failing").await?.remove(0);
+        assert_eq!(operation.attempt, 6);
+        let is_blocked = operation.state() == PendingNexusOperationState::Blocked;
+        is_blocked
+            .then_some(())
+            .ok_or_else(|| Error::TimedOut(format!("{operation:?}")))
+    })
+    .await?;
+    call(&cluster, 1, "working").await?;
+    succeed(client.clone(), &poll(client.clone(), "working").await?).await?;
+    assert_eq!(pending(client.clone(), "working").await?, []);
+    assert_eq!(pending(client.clone(), "unserved").await?[0].attempt, 0);
+    succeed(client.clone(), &poll(client.clone(), "unserved").await?).await?;
+    Ok(())
+}

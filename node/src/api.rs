@@ -17,6 +17,7 @@ mod call;
 mod client_version;
 mod count;
 mod deliver;
+mod deployment;
 mod execution;
 mod health;
 mod history;
@@ -77,7 +78,8 @@ use steadfast_engine::tables::Limits;
 use steadfast_engine::{Mutation, Reply};
 use steadfast_net::Listener;
 use steadfast_proto::temporal::common::v1::WorkerVersionCapabilities;
-use steadfast_proto::temporal::enums::v1::NamespaceState;
+use steadfast_proto::temporal::deployment::v1::WorkerDeploymentOptions;
+use steadfast_proto::temporal::enums::v1::{NamespaceState, WorkerVersioningMode};
 use steadfast_proto::temporal::operatorservice::v1::operator_service_server::OperatorService;
 use steadfast_proto::temporal::taskqueue::v1::PollerInfo;
 use steadfast_proto::temporal::workflowservice::v1::workflow_service_server::WorkflowService;
@@ -351,7 +353,17 @@ impl Api {
 #[expect(deprecated, reason = "the field that shows a build id")]
 fn poller_info(poller: SeenPoller) -> PollerInfo {
     let version = poller.worker;
+    let has_options = !version.deployment_name.is_empty();
+    let mode = match version.use_versioning {
+        true => WorkerVersioningMode::Versioned,
+        false => WorkerVersioningMode::Unversioned,
+    };
     PollerInfo {
+        deployment_options: has_options.then(|| WorkerDeploymentOptions {
+            deployment_name: version.deployment_name.clone(),
+            build_id: version.build_id.clone(),
+            worker_versioning_mode: mode.into(),
+        }),
         last_access_time: Some(poller.last_access.to_proto()),
         identity: poller.identity,
         rate_per_second: task_queue::TASKS_PER_SECOND,
@@ -359,9 +371,8 @@ fn poller_info(poller: SeenPoller) -> PollerInfo {
             WorkerVersionCapabilities {
                 build_id: version.build_id,
                 use_versioning: version.use_versioning,
-                deployment_series_name: version.deployment_name,
+                deployment_series_name: String::new(),
             },
         ),
-        ..Default::default()
     }
 }

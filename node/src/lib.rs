@@ -34,4 +34,5 @@ pub mod telemetry;
 mod time_skipping;
 mod timers;
 pub mod updates;
+mod version_pollers;
 mod workers;

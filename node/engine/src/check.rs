@@ -4,6 +4,7 @@
 mod activity;
 mod batch;
 mod callback;
+mod deployment;
 mod history;
 mod index;
 mod nexus;
@@ -54,6 +55,7 @@ pub fn check_state(tables: &dyn Tables) -> Result<Vec<String>, Fault> {
     index::check(tables, &runs, &mut report)?;
     pending::check_quarantine_index(tables, &mut report)?;
     nexus::check_endpoints(tables, &mut report)?;
+    deployment::check(tables, &mut report)?;
     search_index::check(tables, &mut report)?;
     Ok(report.violations)
 }

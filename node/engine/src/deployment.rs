@@ -4,13 +4,20 @@
 //! version. The status of a version and the routing of a queue are computed from the records, and
 //! never stored.
 
+mod change;
+mod choose;
+mod compute;
 mod drainage;
 mod ramp_hash;
 mod routing;
 mod settings;
 mod version_id;
+mod versions;
 
-pub(crate) use drainage::check_drainage;
+pub(crate) use change::Open;
+pub use change::{Changed, Choice, DeploymentChange, missing_deployment, missing_version};
+pub use compute::changed_compute_config;
+pub(crate) use drainage::{check_drainage, due_item as drainage_item};
 pub use drainage::{reactivate, set_pinned};
 pub use ramp_hash::ramp_hash;
 pub use routing::{QueueRouting, Ramp, has_queue, queue_routing};
@@ -72,6 +79,21 @@ pub fn version_status(
 fn put_version(set: &mut WriteSet<'_>, namespace: NamespaceNumber, version: DeploymentVersion) {
     let key = keys::version_key(namespace, &version.id);
     set.put(key, Record::DeploymentVersion(Box::new(version)));
+}
+
+impl DeploymentRouting {
+    /// Returns whether a version is ramping, or a share goes to unversioned workers.
+    #[must_use]
+    pub fn has_ramp(&self) -> bool {
+        self.ramping.is_some() || self.percentage > 0.0
+    }
+
+    /// Returns the current and the ramping version of the deployment with this name.
+    #[must_use]
+    pub fn versions(&self, name: &str) -> (Option<VersionId>, Option<VersionId>) {
+        let id = |slot: &Option<String>| Some(VersionId::new(name, slot.as_deref()?));
+        (id(&self.current), id(&self.ramping))
+    }
 }
 
 impl DeploymentVersion {

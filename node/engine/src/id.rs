@@ -3,6 +3,7 @@
 use crate::time::Timestamp;
 use serde::ser::SerializeStruct;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
+use steadfast_proto::temporal::enums::v1::TaskQueueType;
 
 /// A namespace's dense number; the name may change, this does not. 0 is never used.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
@@ -240,6 +241,15 @@ pub enum TaskKind {
 }
 
 impl TaskKind {
+    #[must_use]
+    pub fn to_proto(self) -> TaskQueueType {
+        match self {
+            Self::Workflow => TaskQueueType::Workflow,
+            Self::Activity => TaskQueueType::Activity,
+            Self::Nexus => TaskQueueType::Nexus,
+        }
+    }
+
     /// Returns the byte that stands for the kind in keys.
     pub(crate) fn byte(self) -> u8 {
         match self {

@@ -7,6 +7,7 @@ pub(crate) mod abandon_sticky_queue;
 pub(crate) mod add_search_attributes;
 pub(crate) mod advance_batch_operation;
 pub(crate) mod bootstrap;
+mod change_deployment;
 pub(crate) mod claim_queued_task;
 pub(crate) mod claim_task;
 mod complete_nexus_operation;
@@ -73,12 +74,14 @@ pub(crate) mod update_workflow_execution;
 pub(crate) mod update_workflow_execution_options;
 mod workflow_task_of;
 
+use crate::deployment::DeploymentChange;
 use crate::id::{NamespaceNumber, PollId, QueueKey, Reservation, RunRef, TaskKind};
 use crate::outgoing::{CallOutcome, CallbackToken, Completion, ReadyCall};
 use crate::proto::Proto;
 use crate::tables::{Key, MessageRef};
 use crate::time::{Span, Timestamp};
 use serde::{Deserialize, Serialize};
+use std::collections::BTreeSet;
 use steadfast_proto::temporal::activity::v1::ActivityOptions;
 use steadfast_proto::temporal::nexus::v1::EndpointSpec;
 use steadfast_proto::temporal::workflowservice::v1 as wire;
@@ -375,6 +378,15 @@ pub enum Mutation {
     },
     DeleteNexusEndpoint {
         id: String,
+    },
+    /// Changes a worker deployment or one of its versions.
+    ChangeDeployment {
+        namespace: String,
+        name: String,
+        identity: String,
+        /// The build ids of which the leader knows that they have no pollers.
+        unpolled: BTreeSet<String>,
+        change: DeploymentChange,
     },
 }
 

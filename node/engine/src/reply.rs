@@ -1,5 +1,6 @@
 //! Results of `apply`: replies, refusals and faults.
 
+use crate::deployment::Changed;
 use crate::effect::AssignedTask;
 use crate::id::RunRef;
 use steadfast_proto::temporal::activity::v1::ActivityOptions;
@@ -91,6 +92,8 @@ pub enum Reply {
     },
     /// CreateNexusEndpoint and UpdateNexusEndpoint.
     NexusEndpoint(Box<Endpoint>),
+    /// A change of a worker deployment.
+    Deployment(Box<Changed>),
 }
 
 /// A deterministic refusal of a request. `node/src/api/status.rs` maps each to a gRPC code and its

@@ -130,6 +130,7 @@ impl Schema {
             }
             Mutation::RecordCallOutcome { outcome, .. } => outcome.strip(self),
             Mutation::CompleteNexusOperation { completion, .. } => completion.strip(self),
+            Mutation::ChangeDeployment { change, .. } => change.strip(self),
             Mutation::Bootstrap { .. }
             | Mutation::SetConfig { .. }
             | Mutation::LoadConfigFile { .. }

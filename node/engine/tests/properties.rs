@@ -3,6 +3,7 @@
 #![cfg(test)]
 
 use proptest::prelude::*;
+use steadfast_engine::deployment::VersionId;
 use steadfast_engine::id::{NamespaceNumber, QueueKey, TaskKind};
 use steadfast_engine::retry;
 use steadfast_engine::tables::keys;
@@ -10,6 +11,17 @@ use steadfast_engine::time::Span;
 use steadfast_proto::temporal::common::v1::RetryPolicy;
 
 proptest! {
+    /// Both spellings of a valid version read back, and no text breaks the parser.
+    #[test]
+    fn versions_are_read_back(deployment in "[a_.:é]{0,4}", build_id in "[a_.:é]{0,4}") {
+        let version = VersionId::new(&deployment, &build_id);
+        for text in [version.dotted(), version.to_string()] {
+            let read = VersionId::parse(&text);
+            prop_assert!(version.check().is_err() || read.as_ref() == Some(&version));
+            prop_assert!(read.is_none_or(|read| read.dotted().len() == text.len()));
+        }
+    }
+
     /// The wait never shrinks, never exceeds the cap, and never overflows.
     #[test]
     fn retry_intervals_grow_to_their_cap(

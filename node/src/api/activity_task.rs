@@ -3,6 +3,7 @@
 use super::answer;
 use super::call::Call;
 use super::deliver::{Delivered, deliver};
+use super::deployment::register_poller;
 use super::scaling;
 use super::status::{invalid, not_found};
 use super::token::{self, AnyTask};
@@ -44,6 +45,12 @@ pub(crate) async fn poll_activity_task_queue(
         request.worker_version_capabilities.as_ref(),
         request.deployment_options.as_ref(),
     )?;
+    let options = (
+        request.deployment_options.as_ref(),
+        &*request.worker_instance_key,
+    );
+    let polled = (queue, TaskKind::Activity);
+    let _open = register_poller(api, &request.namespace, polled, options, deadline).await?;
     let poll = Poll {
         id: call.poll.unwrap_or_else(|| api.shard.next_poll_id()),
         queue: QueueKey {

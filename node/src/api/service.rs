@@ -3,15 +3,16 @@
 //! RPC that is not implemented.
 
 use super::admin::AdminApi;
+use super::deployment::version;
 use super::rpc::{Kind, Rpc, Service, answered, rpcs};
 use super::unimplemented::{
     DEPLOYMENTS, NEXUS, VERSION_RULES, VERSION_SETS, denied, namespaced, plain,
 };
 use super::{
     Api, activity_execution, activity_operations, activity_task, admin, api_key, batch, count,
-    execution, history, message, namespace, nexus_endpoint, nexus_task, operator_service,
-    quarantine, schedule, system, task_queue, task_queue_list, test_service, update,
-    update_with_start, visibility, worker, worker_list, workflow_options, workflow_task,
+    deployment, execution, history, message, namespace, nexus_endpoint, nexus_task,
+    operator_service, quarantine, schedule, system, task_queue, task_queue_list, test_service,
+    update, update_with_start, visibility, worker, worker_list, workflow_options, workflow_task,
 };
 use crate::access::Right;
 use std::sync::Arc;
@@ -125,23 +126,23 @@ rpcs! { WORKFLOW = Workflow, WorkflowService for Handlers in workflow, answered;
     get_search_attributes(GetSearchAttributesRequest) -> GetSearchAttributesResponse: Local, AnyRole = visibility::get_search_attributes;
     list_archived_workflow_executions(ListArchivedWorkflowExecutionsRequest) -> ListArchivedWorkflowExecutionsResponse: List, Reader = namespaced!(|request| request.page_size < i32::MAX => "Cluster is not configured for visibility archival.");
     describe_deployment(DescribeDeploymentRequest) -> DescribeDeploymentResponse: Read, Reader = namespaced!(DEPLOYMENTS);
-    describe_worker_deployment_version(DescribeWorkerDeploymentVersionRequest) -> DescribeWorkerDeploymentVersionResponse: Read, Reader = namespaced!(|request| request.deployment_version.is_none() => "deployment version cannot be empty");
+    describe_worker_deployment_version(DescribeWorkerDeploymentVersionRequest) -> DescribeWorkerDeploymentVersionResponse: Read, Reader = version::describe_worker_deployment_version;
     list_deployments(ListDeploymentsRequest) -> ListDeploymentsResponse: Read, Reader = namespaced!(DEPLOYMENTS);
     get_deployment_reachability(GetDeploymentReachabilityRequest) -> GetDeploymentReachabilityResponse: Read, Reader = namespaced!(DEPLOYMENTS);
     get_current_deployment(GetCurrentDeploymentRequest) -> GetCurrentDeploymentResponse: Read, Reader = namespaced!(DEPLOYMENTS);
     set_current_deployment(SetCurrentDeploymentRequest) -> SetCurrentDeploymentResponse: Write, Writer = namespaced!(DEPLOYMENTS);
-    set_worker_deployment_current_version(SetWorkerDeploymentCurrentVersionRequest) -> SetWorkerDeploymentCurrentVersionResponse: Write, Writer = namespaced!(|request| request.deployment_name.is_empty() => "deployment name cannot be empty");
-    describe_worker_deployment(DescribeWorkerDeploymentRequest) -> DescribeWorkerDeploymentResponse: Read, Reader = namespaced!(|request| request.deployment_name.is_empty() => "WorkerDeploymentName cannot be empty");
-    delete_worker_deployment(DeleteWorkerDeploymentRequest) -> DeleteWorkerDeploymentResponse: Write, Writer = namespaced!(|request| request.deployment_name.is_empty() => "WorkerDeploymentName cannot be empty");
-    delete_worker_deployment_version(DeleteWorkerDeploymentVersionRequest) -> DeleteWorkerDeploymentVersionResponse: Write, Writer = namespaced!(|request| request.deployment_version.is_none() => "invalid version string \"\", expected format is \"<deployment_name>.<build_id>\"");
-    set_worker_deployment_ramping_version(SetWorkerDeploymentRampingVersionRequest) -> SetWorkerDeploymentRampingVersionResponse: Write, Writer = namespaced!(|request| request.deployment_name.is_empty() => "WorkerDeploymentName cannot be empty");
-    list_worker_deployments(ListWorkerDeploymentsRequest) -> ListWorkerDeploymentsResponse: Read, Reader = namespaced!();
-    create_worker_deployment(CreateWorkerDeploymentRequest) -> CreateWorkerDeploymentResponse: Write, Writer = namespaced!(|request| request.deployment_name.is_empty() => "deployment name cannot be empty");
-    create_worker_deployment_version(CreateWorkerDeploymentVersionRequest) -> CreateWorkerDeploymentVersionResponse: Write, Writer = namespaced!();
-    update_worker_deployment_version_compute_config(UpdateWorkerDeploymentVersionComputeConfigRequest) -> UpdateWorkerDeploymentVersionComputeConfigResponse: Write, Writer = namespaced!(|request| request.deployment_version.is_none() => "deployment name cannot be empty");
-    validate_worker_deployment_version_compute_config(ValidateWorkerDeploymentVersionComputeConfigRequest) -> ValidateWorkerDeploymentVersionComputeConfigResponse: Read, Reader = namespaced!();
-    update_worker_deployment_version_metadata(UpdateWorkerDeploymentVersionMetadataRequest) -> UpdateWorkerDeploymentVersionMetadataResponse: Write, Writer = namespaced!();
-    set_worker_deployment_manager(SetWorkerDeploymentManagerRequest) -> SetWorkerDeploymentManagerResponse: Write, Writer = namespaced!(|request| request.identity.is_empty() => "Identity is required");
+    set_worker_deployment_current_version(SetWorkerDeploymentCurrentVersionRequest) -> SetWorkerDeploymentCurrentVersionResponse: Write, Writer, WorkerDeployments = deployment::set_worker_deployment_current_version;
+    describe_worker_deployment(DescribeWorkerDeploymentRequest) -> DescribeWorkerDeploymentResponse: Read, Reader = deployment::describe_worker_deployment;
+    delete_worker_deployment(DeleteWorkerDeploymentRequest) -> DeleteWorkerDeploymentResponse: Write, Writer, WorkerDeployments = deployment::delete_worker_deployment;
+    delete_worker_deployment_version(DeleteWorkerDeploymentVersionRequest) -> DeleteWorkerDeploymentVersionResponse: Write, Writer, WorkerDeployments = version::delete_worker_deployment_version;
+    set_worker_deployment_ramping_version(SetWorkerDeploymentRampingVersionRequest) -> SetWorkerDeploymentRampingVersionResponse: Write, Writer, WorkerDeployments = deployment::set_worker_deployment_ramping_version;
+    list_worker_deployments(ListWorkerDeploymentsRequest) -> ListWorkerDeploymentsResponse: Read, Reader = deployment::list_worker_deployments;
+    create_worker_deployment(CreateWorkerDeploymentRequest) -> CreateWorkerDeploymentResponse: Write, Writer, WorkerDeployments = deployment::create_worker_deployment;
+    create_worker_deployment_version(CreateWorkerDeploymentVersionRequest) -> CreateWorkerDeploymentVersionResponse: Write, Writer, WorkerDeployments = version::create_worker_deployment_version;
+    update_worker_deployment_version_compute_config(UpdateWorkerDeploymentVersionComputeConfigRequest) -> UpdateWorkerDeploymentVersionComputeConfigResponse: Write, Writer, WorkerDeployments = version::update_worker_deployment_version_compute_config;
+    validate_worker_deployment_version_compute_config(ValidateWorkerDeploymentVersionComputeConfigRequest) -> ValidateWorkerDeploymentVersionComputeConfigResponse: Read, Reader = version::validate_worker_deployment_version_compute_config;
+    update_worker_deployment_version_metadata(UpdateWorkerDeploymentVersionMetadataRequest) -> UpdateWorkerDeploymentVersionMetadataResponse: Write, Writer, WorkerDeployments = version::update_worker_deployment_version_metadata;
+    set_worker_deployment_manager(SetWorkerDeploymentManagerRequest) -> SetWorkerDeploymentManagerResponse: Write, Writer, WorkerDeployments = deployment::set_worker_deployment_manager;
     poll_nexus_task_queue(PollNexusTaskQueueRequest) -> PollNexusTaskQueueResponse: Poll, Worker = nexus_task::poll_nexus_task_queue;
     create_workflow_rule(CreateWorkflowRuleRequest) -> CreateWorkflowRuleResponse: Write, Writer = namespaced!("method CreateWorkflowRule not supported");
     describe_workflow_rule(DescribeWorkflowRuleRequest) -> DescribeWorkflowRuleResponse: Read, Reader = namespaced!("method DescribeWorkflowRule not supported");

@@ -40,7 +40,8 @@ pub(crate) async fn get_system_info(
             sdk_metadata: true,
             count_group_by_execution_status: true,
             nexus: meta.follows(Rule::Nexus),
-            server_scaled_deployments: false,
+            // Versions keep a compute configuration. The server starts no workers.
+            server_scaled_deployments: meta.follows(Rule::WorkerDeployments),
             server_scaled_provider_cloud_run: false,
         }),
     })

@@ -5,10 +5,10 @@ use super::{Api, RequiredState, validate};
 use crate::matching::QueueRates;
 use crate::shard::{Class, View};
 use std::collections::BTreeMap;
+use steadfast_engine::deployment::{self, VersionId};
 use steadfast_engine::id::{QueueKey, TaskKind};
 use steadfast_engine::priority::KEY_DEFAULT;
-use steadfast_engine::read::describe::YEAR_ONE;
-use steadfast_engine::read::queue;
+use steadfast_engine::read::{self, queue};
 use steadfast_engine::tables::Limits;
 use steadfast_engine::{Mutation, Reply, queue_config};
 use steadfast_proto::temporal::enums::v1::{
@@ -44,15 +44,14 @@ pub(crate) async fn describe_task_queue(
     if request.api_mode == i32::from(DescribeTaskQueueMode::Enhanced) {
         return enhanced(api, &view, &request, key);
     }
-    let versioning_info = || taskqueue::TaskQueueVersioningInfo {
-        current_version: "__unversioned__".to_owned(),
-        update_time: Some(YEAR_ONE),
-        ..Default::default()
-    };
     let sticky = request.task_queue.as_ref().is_some_and(is_sticky);
     let Some(kind) = kind(request.task_queue_type) else {
         return Ok(Default::default());
     };
+    let versioning_info = (!sticky).then(|| read::deployment::versioning_info(&view, &key(kind)));
+    let versioning_info = versioning_info
+        .transpose()
+        .map_err(|fault| convert_fault(&fault))?;
     let rates = api.queue_rates(&key(kind));
     let by_priority = if request.report_stats || request.include_task_queue_status {
         stats_by_priority(api, &view, &key(kind))?
@@ -86,7 +85,7 @@ pub(crate) async fn describe_task_queue(
         },
         effective_rate_limit: effective_rate_limit(rates),
         stats: request.report_stats.then_some(stats),
-        versioning_info: (!sticky).then(versioning_info),
+        versioning_info,
         task_queue_status: status,
         ..Default::default()
     })
@@ -247,6 +246,33 @@ fn stats_by_priority(
     Ok(backlogs
         .map(|(key, backlog)| (key, stats(backlog)))
         .collect())
+}
+
+/// Returns whether a queue has a backlog, or had tasks lately.
+pub(super) fn is_active(api: &Api, view: &View, queue: &QueueKey) -> Result<bool, Status> {
+    let backlog = queue::backlog(view, queue, 1).map_err(|fault| convert_fault(&fault))?;
+    Ok(backlog.count > 0 || api.queue_rates(queue).tasks.added > 0.0)
+}
+
+/// Returns the tasks of a queue that wait for one version: in all, and by priority.
+pub(super) fn version_stats(
+    api: &Api,
+    view: &View,
+    queue: &QueueKey,
+    version: &VersionId,
+) -> Result<
+    (
+        taskqueue::TaskQueueStats,
+        BTreeMap<i32, taskqueue::TaskQueueStats>,
+    ),
+    Status,
+> {
+    let routing = deployment::queue_routing(view, queue).map_err(|fault| convert_fault(&fault))?;
+    if routing.current.as_ref() != Some(version) {
+        return Ok(Default::default());
+    }
+    let by_priority = stats_by_priority(api, view, queue)?;
+    Ok((total(&by_priority, api.queue_rates(queue)), by_priority))
 }
 
 /// Returns the limit of a queue, if it has one.

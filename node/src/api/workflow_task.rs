@@ -3,6 +3,7 @@
 use super::answer::{self, Events};
 use super::call::Call;
 use super::deliver::{Delivered, deliver};
+use super::deployment::register_poller;
 use super::message;
 use super::scaling;
 use super::status::not_found;
@@ -42,6 +43,12 @@ pub(crate) async fn poll_workflow_task_queue(
         request.deployment_options.as_ref(),
     )?;
     let sticky = queue.kind == i32::from(TaskQueueKind::Sticky);
+    let options = (
+        request.deployment_options.as_ref(),
+        &*request.worker_instance_key,
+    );
+    let polled = (queue, TaskKind::Workflow);
+    let _open = register_poller(api, &request.namespace, polled, options, deadline).await?;
     let poll = Poll {
         id: call.poll.unwrap_or_else(|| api.shard.next_poll_id()),
         queue: QueueKey {

@@ -40,6 +40,11 @@ impl Core {
                     super::worker_polls::end_polls(self, &queues, &instance_key);
                     if let Some(office) = office {
                         office.matching.forget_poller(&queues, &identity);
+                        if let Some(queue) = queues.first() {
+                            office
+                                .version_pollers
+                                .forget_worker(queue.namespace, &instance_key);
+                        }
                     }
                 }
                 (Effect::ApiKeyRevoked, _) => self.revocations.send_replace(()),

@@ -22,6 +22,7 @@ use crate::outgoing::Calls;
 use crate::queries::Queries;
 use crate::sizes::Sizes;
 use crate::timers::Alarm;
+use crate::version_pollers::VersionPollers;
 use crate::workers::Workers;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -46,6 +47,7 @@ pub(crate) struct Office {
     pub(crate) nexus_tasks: NexusTasks,
     pub(crate) batch_jobs: BatchJobs,
     pub(crate) workers: Workers,
+    pub(crate) version_pollers: VersionPollers,
     /// False while the first leader sets up the cluster. Clients must wait then.
     serves: AtomicBool,
     /// True while this node hands over the leadership. It proposes nothing new then.
@@ -73,6 +75,7 @@ impl Office {
             nexus_tasks: NexusTasks::new(sizes.request_bytes()),
             batch_jobs: BatchJobs::default(),
             workers: Workers::new(sizes.worker_bytes),
+            version_pollers: VersionPollers::new(),
             serves: AtomicBool::new(false),
             resigning: AtomicBool::new(false),
             renewal: Notify::new(),

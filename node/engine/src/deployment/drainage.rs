@@ -70,6 +70,18 @@ pub(super) fn begin(
     Ok(())
 }
 
+/// Forgets the drainage of a version, and deletes its due item.
+pub(super) fn end(
+    set: &mut WriteSet<'_>,
+    namespace: NamespaceNumber,
+    version: &mut DeploymentVersion,
+) {
+    if let Some(at) = version.drainage.take().and_then(|it| it.next_check_at) {
+        let (run, kind) = due_item(namespace, &version.id);
+        set.delete(keys::due_key(at, &run, &kind));
+    }
+}
+
 /// Fires the due item of a draining version.
 pub(crate) fn check_drainage(
     set: &mut WriteSet<'_>,

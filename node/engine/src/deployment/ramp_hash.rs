@@ -94,3 +94,27 @@ fn longer(bytes: &[u8], length: Word) -> Word {
     }
     h
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// The values are those of Google's library.
+    #[test]
+    fn each_length_has_farmhash_s_fingerprint() {
+        for (id, expected) in [
+            ("", 0xdc56_d17a),
+            ("a", 0x3c97_3d4d),
+            ("é", 0x75a8_6f6b),
+            ("abcde", 0xa3f3_66ac),
+            ("abcdefghijkl", 0x6976_62d2),
+            ("abcdefghijklm", 0x6adb_d09c),
+            ("order-0123456789-abcdefg", 0x7a1d_393e),
+            ("order-0123456789-abcdefgh", 0x35da_9bfb),
+            (&"x".repeat(41), 0x0bfc_1a84),
+            (&"größer-".repeat(12), 0x0845_57e1),
+        ] {
+            assert_eq!(ramp_hash(id), expected, "{id}");
+        }
+    }
+}

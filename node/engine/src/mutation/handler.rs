@@ -174,4 +174,5 @@ handlers! {
     create_nexus_endpoint::CreateNexusEndpoint(spec)
     update_nexus_endpoint::UpdateNexusEndpoint { id, version, spec }
     delete_nexus_endpoint::DeleteNexusEndpoint { id }
+    change_deployment::ChangeDeployment { namespace, name, identity, unpolled, change }
 }

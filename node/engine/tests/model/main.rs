@@ -14,6 +14,7 @@ mod batch;
 mod commands;
 mod counts;
 mod damage;
+mod deployments;
 mod details;
 mod each_step;
 mod kinds;

@@ -4,6 +4,7 @@ mod activity;
 mod batch;
 mod child_text;
 mod commands;
+mod deployment;
 mod event_text;
 mod external;
 mod namespace;
@@ -125,6 +126,9 @@ fn step(script: &mut Script, args: &Args, below: &[String]) {
         "stop_batch" => batch::stop(script, args),
         "describe_batch" => batch::describe(script, args),
         "last_result" => schedule::last_result(script, args),
+        "deployment" => deployment::apply(script, args),
+        "show_deployment" => deployment::show(script, args),
+        "show_routing" => deployment::show_routing(script, args),
         "advance" => time::advance(script, args),
         "sleep" => time::sleep(script, args),
         "deliver" => external::deliver(script, args),

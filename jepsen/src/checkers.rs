@@ -12,6 +12,7 @@ mod acknowledged_signals_are_there_once;
 mod acknowledged_starts_are_there;
 mod acknowledged_updates_are_there;
 mod activities_that_workers_get_are_scheduled;
+mod an_operation_ends_once;
 mod children_match_their_parents;
 mod claims_are_linearizable;
 mod committed_logs_agree;
@@ -86,6 +87,7 @@ checkers! {
     lists_show_what_was_acknowledged,
     scheduled_actions_are_taken_once,
     a_batch_operates_once,
+    an_operation_ends_once,
     enough_has_happened,
 }
 

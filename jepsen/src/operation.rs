@@ -272,6 +272,16 @@ pub struct SeenTimer {
     pub fired: Option<Duration>,
 }
 
+/// An answer with which a handler ends a Nexus operation.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct NexusAnswer {
+    pub operation_id: String,
+    pub succeeds: bool,
+    /// The result, or the message of the failure. No other answer has the same.
+    pub text: String,
+    pub is_acknowledged: bool,
+}
+
 /// Everything that clients and workers recorded.
 #[derive(Debug, Clone, Default)]
 pub struct Journal {
@@ -279,6 +289,8 @@ pub struct Journal {
     pub operations: Vec<Operation>,
     /// In the order of their arrival.
     pub deliveries: Vec<Delivery>,
+    /// In the order in which the handlers decided them.
+    pub nexus_answers: Vec<NexusAnswer>,
     /// Ordered by run id and timer id.
     pub timers: BTreeMap<(String, String), SeenTimer>,
 }

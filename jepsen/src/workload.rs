@@ -5,6 +5,7 @@ mod activity_worker;
 mod batch_jobs;
 mod caller;
 mod client;
+pub mod nexus;
 mod recorded_call;
 mod schedules;
 pub mod script;
@@ -40,11 +41,12 @@ pub fn typed_worker(caller: &Caller, number: u64) -> JoinHandle<()> {
     tokio::spawn(typed::work(caller.fork(3_000 + number)))
 }
 
-/// Starts a workflow worker and an activity worker. They run until they are aborted.
-pub fn pair(caller: &Caller, number: u64) -> [JoinHandle<()>; 2] {
+/// Starts a workflow worker, an activity worker and a Nexus worker. They run until they are aborted.
+pub fn pair(caller: &Caller, number: u64) -> [JoinHandle<()>; 3] {
     [
         tokio::spawn(workflow_worker::run(caller.fork(1_000 + number))),
         tokio::spawn(activity_worker::run(caller.fork(2_000 + number))),
+        tokio::spawn(nexus::work(caller.fork(8_000 + number))),
     ]
 }
 
@@ -56,6 +58,7 @@ pub fn automate(caller: &Caller, until: Instant) -> Vec<JoinHandle<()>> {
         .map(|(number, plan)| tokio::spawn(schedules::run(caller.fork(number), plan, until)))
         .collect();
     clients.push(tokio::spawn(batch_jobs::run(caller.fork(5_000), until)));
+    clients.push(tokio::spawn(nexus::run(caller.fork(5_500), until)));
     clients
 }
 

@@ -42,6 +42,9 @@ pub(super) fn check(evidence: &Evidence) -> Vec<String> {
     if !answers().any(|answer| matches!(answer, Answer::Batch { completed: 1.., .. })) {
         found.push("no batch job has operated".to_owned());
     }
+    if !super::an_operation_ends_once::any_ended(evidence) {
+        found.push("no Nexus operation has ended".to_owned());
+    }
     found
 }
 
@@ -51,6 +54,6 @@ mod tests {
 
     #[test]
     fn an_idle_simulation_is_rejected() {
-        assert_eq!(check(&Evidence::default()).len(), 4);
+        assert_eq!(check(&Evidence::default()).len(), 5);
     }
 }

@@ -58,6 +58,7 @@ fn decision(command: &Command) -> Option<Decision<'_>> {
         Command::SignalExternalWorkflowExecutionCommandAttributes(it) => {
             ("signal", &it.signal_name)
         }
+        Command::ScheduleNexusOperationCommandAttributes(it) => ("operation", &it.operation),
         Command::ContinueAsNewWorkflowExecutionCommandAttributes(_) => ("continue as new", ""),
         Command::CompleteWorkflowExecutionCommandAttributes(_) => ("complete", ""),
         Command::FailWorkflowExecutionCommandAttributes(_) => ("fail", ""),
@@ -92,6 +93,10 @@ fn decided(event: &HistoryEvent, task: i64) -> Option<Decision<'_>> {
         Event::SignalExternalWorkflowExecutionInitiatedEventAttributes(it) => (
             it.workflow_task_completed_event_id,
             ("signal", it.signal_name.as_str()),
+        ),
+        Event::NexusOperationScheduledEventAttributes(it) => (
+            it.workflow_task_completed_event_id,
+            ("operation", it.operation.as_str()),
         ),
         Event::WorkflowExecutionContinuedAsNewEventAttributes(it) => {
             (it.workflow_task_completed_event_id, ("continue as new", ""))

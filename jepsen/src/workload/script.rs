@@ -8,11 +8,12 @@
 //! - `s3`: waits until there were three signals.
 //! - `c`: runs a child workflow.
 //! - `e:ID`: signals another workflow.
+//! - `o:NAME`: runs a Nexus operation; [`super::nexus`] has the names.
 //! - `n`: continues as a new run with the rest of the script.
 //! - `f`: fails.
 //! - `r`: does nothing. Marks a script that must never run.
 
-use super::{execution, order, payload, queue, seconds, text};
+use super::{execution, nexus, order, payload, queue, seconds, text};
 use std::collections::{BTreeMap, BTreeSet};
 use steadfast_proto::temporal::command::v1::command::Attributes;
 use steadfast_proto::temporal::command::v1::{self as command, Command};
@@ -34,6 +35,8 @@ pub struct Past {
     /// The ids of the timers that fired.
     pub fired: BTreeSet<String>,
     cancel_requested: bool,
+    /// The Nexus operations that have started and have no cancel request, by scheduled event id.
+    cancelable: BTreeSet<i64>,
 }
 
 /// Returns a different script for the retry of an acknowledged request.
@@ -122,6 +125,29 @@ impl Past {
             Event::ExternalWorkflowExecutionSignaledEventAttributes(it) => {
                 self.end(it.initiated_event_id);
             }
+            other => self.add_of_operation(id, other),
+        }
+    }
+
+    #[expect(
+        clippy::wildcard_enum_match_arm,
+        reason = "most events tell a workflow nothing"
+    )]
+    fn add_of_operation(&mut self, id: i64, event: &Event) {
+        match event {
+            Event::NexusOperationScheduledEventAttributes(it) => {
+                self.begin(id, &nexus::text_of(it.input.as_ref()))
+            }
+            Event::NexusOperationStartedEventAttributes(it) => {
+                self.cancelable.insert(it.scheduled_event_id);
+            }
+            Event::NexusOperationCancelRequestedEventAttributes(it) => {
+                self.cancelable.remove(&it.scheduled_event_id);
+            }
+            Event::NexusOperationCompletedEventAttributes(it) => self.end(it.scheduled_event_id),
+            Event::NexusOperationFailedEventAttributes(it) => self.end(it.scheduled_event_id),
+            Event::NexusOperationCanceledEventAttributes(it) => self.end(it.scheduled_event_id),
+            Event::NexusOperationTimedOutEventAttributes(it) => self.end(it.scheduled_event_id),
             _ => {}
         }
     }
@@ -161,6 +187,7 @@ impl Past {
                     let signal = format!("from {run_id} {step}");
                     self.all([signal_external(rest.trim_start_matches(':'), &signal)])
                 }
+                "o" => self.operation(format!("{run_id}/{step}"), rest.trim_start_matches(':')),
                 "n" => return vec![continue_as_new(&words[step + 1..].join(" "))],
                 "f" => return vec![fail()],
                 _ => None,
@@ -188,6 +215,28 @@ impl Past {
             }
         }
         (waits || !begins.is_empty()).then_some(begins)
+    }
+
+    fn operation(&self, id: String, name: &str) -> Option<Vec<Command>> {
+        let attributes = command::ScheduleNexusOperationCommandAttributes {
+            endpoint: nexus::ENDPOINT.into(),
+            service: "parcels".into(),
+            operation: name.into(),
+            input: nexus::payload_of(&id),
+            ..Default::default()
+        };
+        let attributes = Attributes::ScheduleNexusOperationCommandAttributes(attributes);
+        let mut cancelable = self.cancelable.iter();
+        let started = cancelable.find(|event_id| self.by_event.get(event_id) == Some(&id));
+        let mut commands =
+            self.all([(id, new(CommandType::ScheduleNexusOperation, attributes))])?;
+        if let Some(&scheduled_event_id) = started.filter(|_| name == nexus::CANCELED) {
+            let attributes =
+                command::RequestCancelNexusOperationCommandAttributes { scheduled_event_id };
+            let attributes = Attributes::RequestCancelNexusOperationCommandAttributes(attributes);
+            commands.push(new(CommandType::RequestCancelNexusOperation, attributes));
+        }
+        Some(commands)
     }
 
     fn cancelled_timer(&self, step: usize) -> Option<Vec<Command>> {

@@ -8,6 +8,9 @@ use std::time::Duration;
 use steadfast::api;
 use steadfast::shard::Shard;
 use steadfast_net::Dialer;
+use steadfast_proto::temporal::operatorservice::v1 as operator;
+use steadfast_proto::temporal::operatorservice::v1::operator_service_client::OperatorServiceClient;
+use steadfast_proto::temporal::operatorservice::v1::operator_service_server::OperatorService;
 use steadfast_proto::temporal::workflowservice::v1 as wire;
 use steadfast_proto::temporal::workflowservice::v1::workflow_service_client::WorkflowServiceClient;
 use steadfast_proto::temporal::workflowservice::v1::workflow_service_server::WorkflowService;
@@ -76,10 +79,7 @@ impl Channels {
             let channel = crate::tls::dialer().lazy_channel(&endpoint);
             own.insert(address.to_owned(), channel);
         }
-        let client = WorkflowServiceClient::new(own.get(address)?.clone());
-        Some(Workflow::Channel(
-            client.max_decoding_message_size(ANSWER_BYTES),
-        ))
+        Some(Workflow::Channel(own.get(address)?.clone()))
     }
 }
 
@@ -87,7 +87,24 @@ impl Channels {
 #[derive(Debug)]
 pub(super) enum Workflow {
     Decoded(Shard),
-    Channel(WorkflowServiceClient<Channel>),
+    Channel(Channel),
+}
+
+impl Workflow {
+    pub(super) async fn create_nexus_endpoint(
+        self,
+        request: Request<operator::CreateNexusEndpointRequest>,
+    ) -> Result<Response<operator::CreateNexusEndpointResponse>, Status> {
+        match self {
+            Workflow::Decoded(shard) => {
+                Box::pin(api::services(shard).create_nexus_endpoint(request)).await
+            }
+            Workflow::Channel(channel) => {
+                let mut client = OperatorServiceClient::new(channel);
+                Box::pin(client.create_nexus_endpoint(request)).await
+            }
+        }
+    }
 }
 
 macro_rules! calls {
@@ -102,7 +119,11 @@ macro_rules! calls {
                         Box::pin(api::services(shard).$name(request)).await
                     }
                     // Boxed, because this large future would be part of every caller's future.
-                    Workflow::Channel(mut client) => Box::pin(client.$name(request)).await,
+                    Workflow::Channel(channel) => {
+                        let client = WorkflowServiceClient::new(channel);
+                        let mut client = client.max_decoding_message_size(ANSWER_BYTES);
+                        Box::pin(client.$name(request)).await
+                    }
                 }
             })*
         }
@@ -138,6 +159,10 @@ calls! {
         -> RespondActivityTaskFailedResponse,
     record_activity_task_heartbeat(RecordActivityTaskHeartbeatRequest)
         -> RecordActivityTaskHeartbeatResponse,
+    poll_nexus_task_queue(PollNexusTaskQueueRequest) -> PollNexusTaskQueueResponse,
+    respond_nexus_task_completed(RespondNexusTaskCompletedRequest)
+        -> RespondNexusTaskCompletedResponse,
+    respond_nexus_task_failed(RespondNexusTaskFailedRequest) -> RespondNexusTaskFailedResponse,
     create_schedule(CreateScheduleRequest) -> CreateScheduleResponse,
     patch_schedule(PatchScheduleRequest) -> PatchScheduleResponse,
     describe_schedule(DescribeScheduleRequest) -> DescribeScheduleResponse,

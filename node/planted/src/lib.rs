@@ -123,6 +123,10 @@ bugs! {
         "A schedule takes only the first of several times that are due.";
     BatchOperationDropped "batch_operation_dropped" "node/engine"
         "A batch job counts operations that it does not apply.";
+    EndedOperationStays "ended_operation_stays" "node/engine"
+        "A Nexus operation that has ended still takes the answer to its call.";
+    NexusAnswerBeforeCommit "nexus_answer_before_commit" "node"
+        "A worker's answer to a Nexus task is acknowledged when it is proposed.";
 }
 
 impl Bug {

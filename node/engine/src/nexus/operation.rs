@@ -14,6 +14,7 @@ use crate::time::Timestamp;
 use crate::transition::ABSENT;
 use prost::Message;
 use std::sync::Arc;
+use steadfast_planted::{Bug, planted};
 use steadfast_proto::temporal::common::v1::{Link, Payload};
 use steadfast_proto::temporal::failure::v1::failure::FailureInfo;
 use steadfast_proto::temporal::failure::v1::{ApplicationFailureInfo, Failure, TimeoutFailureInfo};
@@ -295,7 +296,9 @@ fn finish(
     links: Vec<Link>,
 ) -> Result<(), Fault> {
     let (run, limits) = (caller.run_ref(), limits_of(caller)?);
-    stored::delete(caller.write_set(), &run, operation);
+    if !planted(Bug::EndedOperationStays) {
+        stored::delete(caller.write_set(), &run, operation);
+    }
     let is_too_large = |result: &Payload| limits.exceeds_blob(result.encoded_len());
     let end = match end {
         OperationEnd::Completed(Some(result)) if is_too_large(&result) => {

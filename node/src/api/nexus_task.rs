@@ -1,6 +1,7 @@
 //! The polls and answers of Nexus workers.
 
 use super::call::Call;
+use super::deployment::register_poller;
 use super::status::{convert_unavailable, invalid, not_found};
 use super::token::{self, AnyTask, DirectToken};
 use super::{Api, RequiredState, scaling, validate};
@@ -38,6 +39,12 @@ pub(crate) async fn poll_nexus_task_queue(
         request.worker_version_capabilities.as_ref(),
         request.deployment_options.as_ref(),
     )?;
+    let options = (
+        request.deployment_options.as_ref(),
+        &*request.worker_instance_key,
+    );
+    let polled = (queue, TaskKind::Nexus);
+    let _open = register_poller(api, &request.namespace, polled, options, deadline).await?;
     let poll = Poll {
         id: call.poll.unwrap_or_else(|| api.shard.next_poll_id()),
         queue: QueueKey::new(namespace, TaskKind::Nexus, &queue.name),

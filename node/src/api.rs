@@ -24,6 +24,7 @@ mod history;
 mod message;
 mod namespace;
 mod nexus_endpoint;
+mod nexus_execution;
 mod nexus_task;
 mod operator_service;
 mod oversize;

@@ -8,6 +8,7 @@ mod deployment;
 mod history;
 mod index;
 mod nexus;
+mod nexus_execution;
 mod outbox;
 mod pending;
 mod run;
@@ -26,6 +27,7 @@ pub fn check_state(tables: &dyn Tables) -> Result<Vec<String>, Fault> {
     let mut report = Report::default();
     let mut runs = Vec::new();
     let mut activities = Vec::new();
+    let mut operations = Vec::new();
     let mut schedules = Vec::new();
     let mut batch_jobs = Vec::new();
     for_each(tables, &[1], |_, record| {
@@ -33,6 +35,8 @@ pub fn check_state(tables: &dyn Tables) -> Result<Vec<String>, Fault> {
             runs.push(run.clone());
         } else if let Record::ActivityRun(run) = record {
             activities.push(run.clone());
+        } else if let Record::NexusRun(run) = record {
+            operations.push(run.clone());
         } else if let Record::Schedule(schedule) = record {
             schedules.push(schedule.clone());
         } else if let Record::BatchJob(job) = record {
@@ -45,6 +49,9 @@ pub fn check_state(tables: &dyn Tables) -> Result<Vec<String>, Fault> {
     }
     for run in &activities {
         activity::check(tables, run, &mut report)?;
+    }
+    for run in &operations {
+        nexus_execution::check(tables, run, &mut report)?;
     }
     for schedule in &schedules {
         schedule::check(tables, schedule, &mut report)?;

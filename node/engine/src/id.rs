@@ -18,13 +18,15 @@ pub enum ExecutionKind {
     Activity,
     Schedule,
     BatchJob,
+    /// A standalone Nexus operation.
+    NexusOperation,
 }
 
 /// One run of one execution. Due times, queued tasks, task tokens and rows of lists belong to it.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct RunRef {
     pub namespace: NamespaceNumber,
-    /// The workflow id, the id of a standalone activity, the schedule id or the job id.
+    /// The workflow id, the id of a standalone activity or operation, the schedule id or the job id.
     pub id: String,
     /// A consecutive number that `apply` assigns, and never assigns twice.
     pub number: u64,
@@ -51,6 +53,7 @@ impl Division {
             ExecutionKind::Activity => 1,
             ExecutionKind::Schedule => 2,
             ExecutionKind::BatchJob => 3,
+            ExecutionKind::NexusOperation => 4,
         };
         Self(kind << NAMESPACE_BITS | namespace.0)
     }
@@ -66,6 +69,7 @@ impl Division {
             1 => ExecutionKind::Activity,
             2 => ExecutionKind::Schedule,
             3 => ExecutionKind::BatchJob,
+            4 => ExecutionKind::NexusOperation,
             _ => return None,
         };
         let namespace = self.0 & ((1 << NAMESPACE_BITS) - 1);

@@ -29,6 +29,7 @@ pub mod limits;
 pub mod mutation;
 pub mod namespace;
 pub mod nexus;
+mod nexus_execution;
 pub mod outgoing;
 mod owner;
 mod pending;

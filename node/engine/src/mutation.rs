@@ -17,6 +17,7 @@ pub(crate) mod create_schedule;
 pub(crate) mod delete_activity_execution;
 pub(crate) mod delete_namespace;
 mod delete_nexus_endpoint;
+mod delete_nexus_operation_execution;
 pub(crate) mod delete_schedule;
 pub(crate) mod delete_slice;
 pub(crate) mod delete_workflow_execution;
@@ -42,6 +43,7 @@ pub(crate) mod register_namespace;
 pub(crate) mod release_run;
 pub(crate) mod remove_search_attributes;
 pub(crate) mod request_cancel_activity_execution;
+mod request_cancel_nexus_operation_execution;
 pub(crate) mod request_cancel_workflow_execution;
 pub(crate) mod reset_sticky_task_queue;
 pub(crate) mod reset_workflow_execution;
@@ -59,12 +61,14 @@ pub(crate) mod shutdown_worker;
 pub(crate) mod shutdown_worker_instance;
 pub(crate) mod signal_with_start_workflow_execution;
 pub(crate) mod signal_workflow_execution;
-pub(crate) mod start_activity_execution;
+mod start_activity_execution;
 pub(crate) mod start_batch_operation;
+pub(crate) mod start_nexus_operation_execution;
 pub(crate) mod start_workflow_execution;
 pub(crate) mod stop_batch_operation;
 mod target;
 pub(crate) mod terminate_activity_execution;
+mod terminate_nexus_operation_execution;
 pub(crate) mod terminate_workflow_execution;
 pub(crate) mod update_namespace;
 mod update_nexus_endpoint;
@@ -388,6 +392,10 @@ pub enum Mutation {
         unpolled: BTreeSet<String>,
         change: DeploymentChange,
     },
+    StartNexusOperationExecution(Proto<wire::StartNexusOperationExecutionRequest>),
+    RequestCancelNexusOperationExecution(Proto<wire::RequestCancelNexusOperationExecutionRequest>),
+    TerminateNexusOperationExecution(Proto<wire::TerminateNexusOperationExecutionRequest>),
+    DeleteNexusOperationExecution(Proto<wire::DeleteNexusOperationExecutionRequest>),
 }
 
 /// One step of a batch job.

@@ -12,6 +12,7 @@
 //! | `nexus/caller.rs` | what an operation needs from its caller |
 //! | `nexus/describe.rs` | shows pending operations |
 //! | `execution/nexus.rs`, `execution/reset/nexus.rs` | the run of a workflow as a caller |
+//! | `nexus_execution.rs` | a standalone operation as its own caller |
 
 pub(crate) mod call;
 pub(crate) mod caller;

@@ -96,7 +96,9 @@ impl<'set, 'tables> AnyOwner<'set, 'tables> {
         Ok(match run.kind {
             ExecutionKind::Workflow => Execution::load(set, run)?.map(Self::Workflow),
             ExecutionKind::Activity => ActivityExecution::load(set, run)?.map(Self::Activity),
-            ExecutionKind::Schedule | ExecutionKind::BatchJob => None,
+            ExecutionKind::Schedule | ExecutionKind::BatchJob | ExecutionKind::NexusOperation => {
+                None
+            }
         })
     }
 

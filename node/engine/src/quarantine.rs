@@ -19,6 +19,7 @@ pub fn reason(tables: &dyn Tables, run: &RunRef) -> Result<Option<String>, Fault
     Ok(match tables.get(&keys::run_key(run))?.as_deref() {
         Some(Record::Run(run)) => Some(run.quarantined.clone()),
         Some(Record::ActivityRun(run)) => Some(run.quarantined.clone()),
+        Some(Record::NexusRun(run)) => Some(run.quarantined.clone()),
         Some(Record::Schedule(schedule)) => Some(schedule.quarantined.clone()),
         Some(_) | None => None,
     })
@@ -64,6 +65,7 @@ pub(crate) fn set_reason(
     let stored = match &mut record {
         Record::Run(run) => &mut run.quarantined,
         Record::ActivityRun(run) => &mut run.quarantined,
+        Record::NexusRun(run) => &mut run.quarantined,
         Record::Schedule(schedule) => &mut schedule.quarantined,
         other => return Err(wrong_record(other)),
     };

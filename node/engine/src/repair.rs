@@ -9,7 +9,7 @@ use crate::owner::{AnyOwner, Owner};
 use crate::pending::{self, Needed};
 use crate::reply::Fault;
 use crate::tables::{DueKind, Key, Record, WriteSet, keys, wrong_record};
-use crate::{quarantine, schedule};
+use crate::{nexus_execution, quarantine, schedule};
 
 /// Limits the executions of one mutation. Each may need a read from the disk.
 const EXECUTIONS_MAX: usize = 128;
@@ -65,6 +65,9 @@ pub(crate) fn one(set: &mut WriteSet<'_>, run: &RunRef, from: Key) -> Result<(),
         Some(from)
     } else if run.kind == ExecutionKind::Schedule {
         schedule::repair(set, run)?;
+        None
+    } else if run.kind == ExecutionKind::NexusOperation {
+        nexus_execution::repair(set, run)?;
         None
     } else if let Some(owner) = AnyOwner::load(set, run)?.filter(Owner::is_active) {
         add_missing(owner, from)?

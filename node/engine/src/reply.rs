@@ -94,6 +94,12 @@ pub enum Reply {
     NexusEndpoint(Box<Endpoint>),
     /// A change of a worker deployment.
     Deployment(Box<Changed>),
+    /// StartNexusOperationExecution.
+    NexusOperationStarted {
+        run_id: String,
+        /// False if the run existed before.
+        started: bool,
+    },
 }
 
 /// A deterministic refusal of a request. `node/src/api/status.rs` maps each to a gRPC code and its
@@ -171,6 +177,13 @@ pub enum Refusal {
     /// ALREADY_EXISTS without details.
     #[error("{0}")]
     AlreadyExists(String),
+    /// ALREADY_EXISTS with NexusOperationExecutionAlreadyStartedFailure.
+    #[error("nexus operation execution already started")]
+    NexusOperationAlreadyStarted {
+        /// Request id that started the existing run.
+        start_request_id: String,
+        run_id: String,
+    },
 }
 
 /// An error that is no answer to a request: storage is broken, a record can't be used, or the

@@ -67,8 +67,11 @@ impl OpenRuns {
             self.row = None;
             match self.kind {
                 ExecutionKind::Workflow => self.kind = ExecutionKind::Activity,
-                // Schedules and batch jobs have no tasks.
-                ExecutionKind::Activity | ExecutionKind::Schedule | ExecutionKind::BatchJob => {
+                // Schedules, batch jobs and Nexus operations have no claims.
+                ExecutionKind::Activity
+                | ExecutionKind::Schedule
+                | ExecutionKind::BatchJob
+                | ExecutionKind::NexusOperation => {
                     self.kind = ExecutionKind::Workflow;
                     if !self.next_namespace(tables, namespace)? {
                         // Further calls return nothing, too.

@@ -23,6 +23,7 @@ mod meta;
 mod namespace;
 mod nexus_endpoint;
 mod nexus_operation;
+mod nexus_run;
 mod outbox;
 mod posting;
 mod quarantine;
@@ -57,6 +58,7 @@ pub use meta::{Config, Limits, Meta};
 pub use namespace::Namespace;
 pub use nexus_endpoint::{NexusEndpoint, NexusEndpointName};
 pub use nexus_operation::{NexusCall, NexusCallState, NexusCancel, NexusOperation};
+pub use nexus_run::{NexusOutcome, NexusRun};
 pub use outbox::{
     ExternalTarget, Message, MessageBody, MessageRef, RequestCancelExternal, SignalExternal,
     StartChild,
@@ -107,6 +109,7 @@ pub mod keys {
     pub use super::namespace::{namespace_key, namespace_name_key, namespace_prefix};
     pub use super::nexus_endpoint::{nexus_endpoint_key, nexus_endpoint_name_key};
     pub use super::nexus_operation::{nexus_operation_key, nexus_operation_prefix};
+    pub use super::nexus_run::nexus_input_key;
     pub use super::outbox::{message_key, message_of_key, message_ref, outbox_prefix};
     pub use super::posting::{index_prefix, posting_key, postings_prefix, row_of_posting};
     pub use super::quarantine::{held_key, held_prefix, quarantine_key, quarantine_prefix};
@@ -137,6 +140,7 @@ use serde::de::Error as _;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
+use steadfast_proto::temporal::common::v1::Payload;
 use steadfast_proto::temporal::taskqueue::v1::TaskQueueConfig;
 
 /// A consistent view of the state, which `apply` and the shell's reads use.
@@ -252,6 +256,10 @@ pub enum Record {
     NexusEndpointName(NexusEndpointName),
     /// A pending Nexus operation, by scheduled event id.
     NexusOperation(Box<NexusOperation>),
+    /// The run of a standalone Nexus operation.
+    NexusRun(Box<NexusRun>),
+    /// The input of such a run.
+    NexusInput(Proto<Payload>),
 }
 
 impl Record {
@@ -286,6 +294,8 @@ impl Record {
             | Self::BranchUse(_)
             | Self::ClosedQueue(_)
             | Self::ActivityRun(_)
+            | Self::NexusRun(_)
+            | Self::NexusInput(_)
             | Self::Schedule(_)
             | Self::ScheduleProgress(_)
             | Self::BatchJob(_)

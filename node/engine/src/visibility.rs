@@ -211,6 +211,7 @@ pub(crate) fn stored_attributes(
     }
     Ok(match tables.get(&keys::run_key(run))?.as_deref() {
         Some(Record::Run(run)) => Some(run.search_attributes.clone()),
+        Some(Record::NexusRun(run)) => Some(run.search_attributes.clone()),
         Some(Record::ActivityRun(run)) => Some(run.search_attributes.clone()),
         Some(other) => return Err(wrong_record(other)),
         None => None,
@@ -220,7 +221,7 @@ pub(crate) fn stored_attributes(
 /// Returns whether the executions of a kind have postings. There are few schedules and batch jobs.
 pub(crate) fn is_indexed(kind: ExecutionKind) -> bool {
     match kind {
-        ExecutionKind::Workflow | ExecutionKind::Activity => true,
+        ExecutionKind::Workflow | ExecutionKind::Activity | ExecutionKind::NexusOperation => true,
         ExecutionKind::Schedule | ExecutionKind::BatchJob => false,
     }
 }

@@ -45,6 +45,25 @@ pub(crate) async fn count_activity_executions(
     })
 }
 
+pub(crate) async fn count_nexus_operation_executions(
+    api: &Api,
+    request: Request<wire::CountNexusOperationExecutionsRequest>,
+) -> Result<wire::CountNexusOperationExecutionsResponse, Status> {
+    use wire::count_nexus_operation_executions_response::AggregationGroup;
+    let request = request.into_inner();
+    super::nexus_execution::enabled_namespace(api, &request.namespace).await?;
+    let kind = ExecutionKind::NexusOperation;
+    let counted = count(api, kind, &request.namespace, &request.query).await?;
+    let group = |(value, count)| AggregationGroup {
+        group_values: vec![visibility::keyword_payload(value)],
+        count,
+    };
+    Ok(wire::CountNexusOperationExecutionsResponse {
+        count: counted.count,
+        groups: counted.groups.into_iter().map(group).collect(),
+    })
+}
+
 pub(crate) async fn count_schedules(
     api: &Api,
     request: Request<wire::CountSchedulesRequest>,

@@ -223,8 +223,10 @@ fn description(
     let meta = namespace::meta(tables).map_err(|fault| convert_fault(&fault))?;
     let callbacks = namespace::callback_limits(tables, &described.name)
         .map_err(|fault| convert_fault(&fault))?;
+    let has_operations = super::nexus_execution::is_enabled(tables, &described.name)?;
     info.capabilities = Some(namespace_wire::namespace_info::Capabilities {
         workflow_update_callbacks: callbacks.on_updates && meta.follows(Rule::Callbacks),
+        standalone_nexus_operation: has_operations && meta.follows(Rule::Nexus),
         ..capabilities(&meta)
     });
     info.supports_schedules = meta.follows(Rule::Schedules);

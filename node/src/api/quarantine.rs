@@ -61,6 +61,10 @@ fn describe(view: &View, run: &RunRef) -> Result<wire::QuarantinedExecution, Fau
             "activity",
             activity::activity_run(view, run)?.map(|run| run.run_id.clone()),
         ),
+        ExecutionKind::NexusOperation => (
+            "Nexus operation",
+            read::nexus_execution::find(view, run)?.map(|run| run.run_id.clone()),
+        ),
         ExecutionKind::Schedule => ("schedule", None),
         ExecutionKind::BatchJob => ("batch job", None),
     };

@@ -5,14 +5,13 @@
 use super::admin::AdminApi;
 use super::deployment::version;
 use super::rpc::{Kind, Rpc, Service, answered, rpcs};
-use super::unimplemented::{
-    DEPLOYMENTS, NEXUS, VERSION_RULES, VERSION_SETS, denied, namespaced, plain,
-};
+use super::unimplemented::{DEPLOYMENTS, VERSION_RULES, VERSION_SETS, denied, namespaced, plain};
 use super::{
     Api, activity_execution, activity_operations, activity_task, admin, api_key, batch, count,
-    deployment, execution, history, message, namespace, nexus_endpoint, nexus_task,
-    operator_service, quarantine, schedule, system, task_queue, task_queue_list, test_service,
-    update, update_with_start, visibility, worker, worker_list, workflow_options, workflow_task,
+    deployment, execution, history, message, namespace, nexus_endpoint, nexus_execution,
+    nexus_task, operator_service, quarantine, schedule, system, task_queue, task_queue_list,
+    test_service, update, update_with_start, visibility, worker, worker_list, workflow_options,
+    workflow_task,
 };
 use crate::access::Right;
 use std::sync::Arc;
@@ -151,14 +150,14 @@ rpcs! { WORKFLOW = Workflow, WorkflowService for Handlers in workflow, answered;
     trigger_workflow_rule(TriggerWorkflowRuleRequest) -> TriggerWorkflowRuleResponse: Write, Writer = namespaced!("method TriggerWorkflowRule not supported");
     fetch_worker_config(FetchWorkerConfigRequest) -> FetchWorkerConfigResponse: Read, Reader = namespaced!("FetchWorkerConfig command is not enabled.");
     update_worker_config(UpdateWorkerConfigRequest) -> UpdateWorkerConfigResponse: Write, Writer = namespaced!("UpdateWorkerConfig command is not enabled.");
-    start_nexus_operation_execution(StartNexusOperationExecutionRequest) -> StartNexusOperationExecutionResponse: Write, Writer = namespaced!(NEXUS);
-    describe_nexus_operation_execution(DescribeNexusOperationExecutionRequest) -> DescribeNexusOperationExecutionResponse: Wait, Reader = namespaced!(NEXUS);
-    poll_nexus_operation_execution(PollNexusOperationExecutionRequest) -> PollNexusOperationExecutionResponse: Wait, Reader = namespaced!(NEXUS);
-    list_nexus_operation_executions(ListNexusOperationExecutionsRequest) -> ListNexusOperationExecutionsResponse: List, Reader = namespaced!(NEXUS);
-    count_nexus_operation_executions(CountNexusOperationExecutionsRequest) -> CountNexusOperationExecutionsResponse: List, Reader = namespaced!(NEXUS);
-    request_cancel_nexus_operation_execution(RequestCancelNexusOperationExecutionRequest) -> RequestCancelNexusOperationExecutionResponse: Write, Writer = namespaced!(NEXUS);
-    terminate_nexus_operation_execution(TerminateNexusOperationExecutionRequest) -> TerminateNexusOperationExecutionResponse: Write, Writer = namespaced!(NEXUS);
-    delete_nexus_operation_execution(DeleteNexusOperationExecutionRequest) -> DeleteNexusOperationExecutionResponse: Write, Writer = namespaced!(NEXUS);
+    start_nexus_operation_execution(StartNexusOperationExecutionRequest) -> StartNexusOperationExecutionResponse: Write, Writer = nexus_execution::start_nexus_operation_execution;
+    describe_nexus_operation_execution(DescribeNexusOperationExecutionRequest) -> DescribeNexusOperationExecutionResponse: Wait, Reader = nexus_execution::describe_nexus_operation_execution;
+    poll_nexus_operation_execution(PollNexusOperationExecutionRequest) -> PollNexusOperationExecutionResponse: Wait, Reader = nexus_execution::poll_nexus_operation_execution;
+    list_nexus_operation_executions(ListNexusOperationExecutionsRequest) -> ListNexusOperationExecutionsResponse: List, Reader = visibility::list_nexus_operation_executions;
+    count_nexus_operation_executions(CountNexusOperationExecutionsRequest) -> CountNexusOperationExecutionsResponse: List, Reader = count::count_nexus_operation_executions;
+    request_cancel_nexus_operation_execution(RequestCancelNexusOperationExecutionRequest) -> RequestCancelNexusOperationExecutionResponse: Write, Writer = nexus_execution::request_cancel_nexus_operation_execution;
+    terminate_nexus_operation_execution(TerminateNexusOperationExecutionRequest) -> TerminateNexusOperationExecutionResponse: Write, Writer = nexus_execution::terminate_nexus_operation_execution;
+    delete_nexus_operation_execution(DeleteNexusOperationExecutionRequest) -> DeleteNexusOperationExecutionResponse: Write, Writer = nexus_execution::delete_nexus_operation_execution;
     poll_workflow_execution_time_skipping(PollWorkflowExecutionTimeSkippingRequest) -> PollWorkflowExecutionTimeSkippingResponse: Wait, Reader = namespaced!("The Time-Skipping feature is not enabled for namespace.");
     update_worker_build_id_compatibility(UpdateWorkerBuildIdCompatibilityRequest) -> UpdateWorkerBuildIdCompatibilityResponse: Write, Writer = denied!(VERSION_SETS);
     get_worker_build_id_compatibility(GetWorkerBuildIdCompatibilityRequest) -> GetWorkerBuildIdCompatibilityResponse: Read, Reader = denied!(VERSION_SETS);

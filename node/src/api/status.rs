@@ -75,6 +75,16 @@ pub(crate) fn convert_refusal(refusal: Refusal) -> Status {
         Refusal::AlreadyExists(message) => Status::already_exists(message),
         Refusal::Unimplemented(message) => Status::unimplemented(message),
         Refusal::Quarantined(message) => Status::internal(message),
+        Refusal::NexusOperationAlreadyStarted {
+            start_request_id,
+            run_id,
+        } => {
+            let detail = details::NexusOperationExecutionAlreadyStartedFailure {
+                start_request_id,
+                run_id,
+            };
+            with_detail(Code::AlreadyExists, message, &detail)
+        }
         Refusal::ActivityExecutionAlreadyStarted {
             start_request_id,
             run_id,

@@ -7,7 +7,6 @@ use tonic::Status;
 
 pub(super) const DEPLOYMENTS: &str =
     "Deployments are deprecated and no longer supported, use Worker Deployments instead";
-pub(super) const NEXUS: &str = "Standalone Nexus operation is disabled";
 pub(super) const VERSION_SETS: &str =
     "Worker versioning v0.1 (Version Set-based, deprecated) is disabled on this namespace.";
 pub(super) const VERSION_RULES: &str =

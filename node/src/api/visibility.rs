@@ -18,6 +18,7 @@ use steadfast_proto::temporal::activity::v1::ActivityExecutionListInfo;
 use steadfast_proto::temporal::batch::v1::BatchOperationInfo;
 use steadfast_proto::temporal::enums::v1::{IndexedValueType, WorkflowExecutionStatus};
 use steadfast_proto::temporal::filter::v1::StartTimeFilter;
+use steadfast_proto::temporal::nexus::v1::NexusOperationExecutionListInfo;
 use steadfast_proto::temporal::schedule::v1::ScheduleListEntry;
 use steadfast_proto::temporal::workflow::v1::WorkflowExecutionInfo;
 use steadfast_proto::temporal::workflowservice::v1 as wire;
@@ -60,6 +61,14 @@ impl Entry for ActivityExecutionListInfo {
 
     fn of(candidate: &Candidate<'_>, _: Timestamp) -> Result<Option<Self>, Fault> {
         candidate.activity_info()
+    }
+}
+
+impl Entry for NexusOperationExecutionListInfo {
+    const KIND: ExecutionKind = ExecutionKind::NexusOperation;
+
+    fn of(candidate: &Candidate<'_>, _: Timestamp) -> Result<Option<Self>, Fault> {
+        candidate.operation_info()
     }
 }
 
@@ -237,6 +246,25 @@ fn and_equals(query: &mut String, column: &str, value: &str) {
     let quoted = value.replace('\\', "\\\\").replace('\'', "''");
     let written = write!(query, " AND {column} = '{quoted}'");
     assert!(written.is_ok(), "writing to a String does not fail");
+}
+
+pub(crate) async fn list_nexus_operation_executions(
+    api: &Api,
+    request: Request<wire::ListNexusOperationExecutionsRequest>,
+) -> Result<wire::ListNexusOperationExecutionsResponse, Status> {
+    let request = request.into_inner();
+    super::nexus_execution::enabled_namespace(api, &request.namespace).await?;
+    let listing = Listing {
+        namespace: &request.namespace,
+        query: &request.query,
+        page_size: request.page_size,
+        page_token: &request.next_page_token,
+    };
+    let page = list(api, listing).await?;
+    Ok(wire::ListNexusOperationExecutionsResponse {
+        operations: page.executions,
+        next_page_token: page.next_page_token,
+    })
 }
 
 pub(crate) async fn list_activity_executions(

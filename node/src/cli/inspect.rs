@@ -267,6 +267,8 @@ fn record_kind(record: &Record) -> &'static str {
         Record::Namespace(_) => "namespace",
         Record::NamespaceName(_) => "namespace_name",
         Record::Run(_) => "run",
+        Record::NexusRun(_) => "operation run",
+        Record::NexusInput(_) => "operation input",
         Record::ActivityRun(_) => "activity run",
         Record::Schedule(_) => "schedule",
         Record::ScheduleProgress(_) => "schedule_progress",

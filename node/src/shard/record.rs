@@ -49,6 +49,8 @@ impl state::Record for StateRecord {
             Record::HistoryBatch(batch) => 256 + batch.events.len(),
             Record::BufferedEvent(event) => 256 + event.event.len(),
             Record::Run(_) => 2_048,
+            Record::NexusRun(run) => 2_048 + run.payload_bytes(),
+            Record::NexusInput(input) => 256 + input.data.len(),
             Record::ActivityRun(run) => {
                 let outcome = run.outcome.as_ref();
                 1_024 + outcome.map_or(0, |outcome| outcome.0.encoded_len())

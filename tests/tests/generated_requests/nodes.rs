@@ -33,6 +33,11 @@ impl Nodes {
             let mut leader = nodes.cluster.admin(nodes.cluster.leader().await?).await?;
             let version = admin::RaiseEngineVersionRequest::default();
             leader.raise_engine_version(version).await.map_err(again)?;
+            let operations = admin::SetConfigRequest {
+                key: "nexusoperation.enableStandalone".to_owned(),
+                value: Some("true".to_owned()),
+            };
+            leader.set_config(operations).await.map_err(again)?;
             let eager = admin::SetConfigRequest {
                 key: "system.enableActivityEagerExecution".to_owned(),
                 value: Some("true".to_owned()),

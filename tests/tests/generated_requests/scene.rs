@@ -11,7 +11,7 @@ use std::convert::Infallible;
 use steadfast_proto::temporal::command::v1::{self as command, Command, command::Attributes};
 use steadfast_proto::temporal::common::v1::{ActivityType, RetryPolicy, WorkflowExecution};
 use steadfast_proto::temporal::enums::v1::{CommandType, IndexedValueType};
-use steadfast_proto::temporal::operatorservice::v1::AddSearchAttributesRequest;
+use steadfast_proto::temporal::operatorservice::{self, v1::AddSearchAttributesRequest};
 use steadfast_proto::temporal::protocol::v1 as protocol;
 use steadfast_proto::temporal::taskqueue::v1::TaskQueue;
 use steadfast_proto::temporal::update::v1::Acceptance;
@@ -73,6 +73,9 @@ impl Scene {
                 self.create_namespace().await?;
             }
         }
+        if rpc.is("NexusOperationExecution") {
+            return self.create_operation(!rpc.is("Start")).await;
+        }
         if rpc.is("Worker") {
             self.send("RecordWorkerHeartbeat").await?;
         }
@@ -94,6 +97,28 @@ impl Scene {
             self.create_workflow().await?;
         }
         self.advance_for(rpc).await
+    }
+
+    /// Creates the endpoint that all standalone operations share, and perhaps an operation.
+    async fn create_operation(&mut self, starts: bool) -> Result<(), Stop> {
+        use steadfast_proto::temporal::nexus::v1::{self as nexus, endpoint_target as target};
+        let variant = Some(target::Variant::Worker(target::Worker {
+            namespace: "shared".to_owned(),
+            task_queue: "standalone".to_owned(),
+        }));
+        let spec = Some(nexus::EndpointSpec {
+            name: "standalone".to_owned(),
+            description: None,
+            target: Some(nexus::EndpointTarget { variant }),
+        });
+        let request = operatorservice::v1::CreateNexusEndpointRequest { spec };
+        let (rpc, request) = (&RPCS["CreateNexusEndpoint"], request.encode_to_vec());
+        // Another case may have created it.
+        unless_refused(self.caller.call(rpc, request.into(), PATIENCE).await)?;
+        match starts {
+            true => self.send("StartNexusOperationExecution").await,
+            false => Ok(()),
+        }
     }
 
     /// Brings the objects into the state that an RPC needs.

@@ -87,6 +87,14 @@ const RULES: &[(Usual, &str)] = &[
     ),
     (Usual::Text(""), "query"),
     (Usual::Text("job"), "job_id"),
+    (
+        Usual::Unset,
+        "StartNexusOperationExecutionRequest.on_conflict_options",
+    ),
+    (
+        Usual::Text("standalone"),
+        "StartNexusOperationExecutionRequest.endpoint",
+    ),
     (Usual::Text("priority"), "paths"),
     (Usual::Text("0 12 * * *"), "cron_string"),
     (Usual::Text("Europe/Berlin"), "timezone_name"),

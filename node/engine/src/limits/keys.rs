@@ -46,6 +46,7 @@ pub(super) enum Kind {
     /// A list of texts.
     Texts,
     Text,
+    Switch,
 }
 
 #[derive(Debug, Clone, Copy)]
@@ -130,6 +131,7 @@ keys! {
     Cluster Nexus "limit.endpointNameMaxLength" => NexusKey::EndpointName;
     Cluster Nexus "limit.endpointExternalURLMaxLength" => NexusKey::EndpointUrl;
     Cluster Nexus "limit.endpointDescriptionMaxSize" => NexusKey::EndpointDescription;
+    Namespace Switch "nexusoperation.enableStandalone";
     Cluster Rate "frontend.rps";
     Cluster Rate "frontend.globalRPS";
     Namespace Rate "frontend.namespaceRPS";
@@ -184,6 +186,7 @@ impl UsedKey {
             Kind::WorkflowRetry => limits.workflow_retry = value::retry_defaults(value)?,
             Kind::Addresses => value::check_addresses(value)?,
             Kind::Texts => value::check_texts(value)?,
+            Kind::Switch => value.as_bool().map(drop).ok_or("true or false")?,
             Kind::Text => value.as_str().map(drop).ok_or("a text")?,
             Kind::AttributeCount => attributes.count_max = value::attribute_count(value)?,
             Kind::AttributeBytes => attributes.value_bytes_max = value::attribute_bytes(value)?,

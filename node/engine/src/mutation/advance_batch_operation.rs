@@ -111,7 +111,8 @@ impl AdvanceBatchOperation<'_> {
                 ExecutionKind::Workflow
                 | ExecutionKind::Activity
                 | ExecutionKind::Schedule
-                | ExecutionKind::BatchJob,
+                | ExecutionKind::BatchJob
+                | ExecutionKind::NexusOperation,
                 _,
             ) => Ok(None),
         }

@@ -22,6 +22,7 @@ impl Handler for DeleteSlice<'_> {
         match run.kind {
             ExecutionKind::Workflow => {}
             ExecutionKind::Activity => return delete_activity(set, run),
+            ExecutionKind::NexusOperation => return delete_operation(set, run),
             // Schedules and batch jobs end by their own due items.
             ExecutionKind::Schedule | ExecutionKind::BatchJob => {
                 return Ok(Reply::Deleting { more: false });
@@ -50,6 +51,16 @@ fn delete_activity(set: &mut WriteSet<'_>, run: &RunRef) -> Result<Reply, Stop> 
         && is_retention_over(execution.set, run, closed_at)?
     {
         execution.delete()?;
+    }
+    Ok(Reply::Deleting { more: false })
+}
+
+fn delete_operation(set: &mut WriteSet<'_>, run: &RunRef) -> Result<Reply, Stop> {
+    let found = crate::read::nexus_execution::find(&*set, run)?;
+    if let Some(closed_at) = found.and_then(|found| found.closed_at)
+        && is_retention_over(set, run, closed_at)?
+    {
+        crate::nexus_execution::delete(set, run)?;
     }
     Ok(Reply::Deleting { more: false })
 }

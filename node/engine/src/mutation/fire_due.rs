@@ -146,6 +146,7 @@ impl Handler for FireDue<'_> {
 fn fire_retention(set: &mut WriteSet<'_>, run: &RunRef) -> Result<bool, Fault> {
     match run.kind {
         ExecutionKind::Workflow => super::delete_workflow_execution::fire_retention(set, run),
+        ExecutionKind::NexusOperation => crate::nexus_execution::delete(set, run).map(|()| false),
         ExecutionKind::Schedule => {
             set.delete(keys::run_key(run));
             Ok(false)

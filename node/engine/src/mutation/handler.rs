@@ -175,4 +175,8 @@ handlers! {
     update_nexus_endpoint::UpdateNexusEndpoint { id, version, spec }
     delete_nexus_endpoint::DeleteNexusEndpoint { id }
     change_deployment::ChangeDeployment { namespace, name, identity, unpolled, change }
+    start_nexus_operation_execution::StartNexusOperationExecution(request)
+    request_cancel_nexus_operation_execution::RequestCancelNexusOperationExecution(request)
+    terminate_nexus_operation_execution::TerminateNexusOperationExecution(request)
+    delete_nexus_operation_execution::DeleteNexusOperationExecution(request)
 }

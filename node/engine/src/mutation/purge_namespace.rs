@@ -27,7 +27,11 @@ impl Handler for PurgeNamespace<'_> {
         let deleted = namespace.state == NamespaceState::Deleted as i32;
         let retention = (!deleted).then_some(namespace.retention);
         let mut more = false;
-        for kind in [ExecutionKind::Workflow, ExecutionKind::Activity] {
+        for kind in [
+            ExecutionKind::Workflow,
+            ExecutionKind::Activity,
+            ExecutionKind::NexusOperation,
+        ] {
             more |= purge(set, &keys::visibility_prefix(kind, number), retention)?;
         }
         Ok(Reply::Deleting { more })

@@ -73,11 +73,12 @@ pub(crate) fn fire(
     Ok(())
 }
 
-const KINDS: [ExecutionKind; 4] = [
+const KINDS: [ExecutionKind; 5] = [
     ExecutionKind::Schedule,
     ExecutionKind::BatchJob,
     ExecutionKind::Workflow,
     ExecutionKind::Activity,
+    ExecutionKind::NexusOperation,
 ];
 
 /// Deletes the first executions of the lists. Returns whether it deleted any.
@@ -127,6 +128,7 @@ fn delete_execution(set: &mut WriteSet<'_>, run: &RunRef) -> Result<bool, Fault>
             }
             Ok(true)
         }
+        ExecutionKind::NexusOperation => crate::nexus_execution::delete(set, run).map(|()| true),
         ExecutionKind::Schedule => {
             crate::schedule::delete(set, run)?;
             Ok(true)

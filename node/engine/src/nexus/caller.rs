@@ -3,6 +3,7 @@
 
 use crate::execution::{self, Execution};
 use crate::id::{ExecutionKind, RunRef};
+use crate::nexus_execution::NexusExecution;
 use crate::owner::Owner;
 use crate::read;
 use crate::reply::Fault;
@@ -67,6 +68,14 @@ pub(crate) fn change<'tables>(
             act(&mut execution)?;
             execution.finish()
         }
+        ExecutionKind::NexusOperation => {
+            let execution = NexusExecution::load(set, run)?;
+            let Some(mut execution) = execution.filter(NexusExecution::is_active) else {
+                return Ok(());
+            };
+            act(&mut execution)?;
+            execution.finish()
+        }
         ExecutionKind::Activity | ExecutionKind::Schedule | ExecutionKind::BatchJob => Ok(()),
     }
 }
@@ -82,6 +91,11 @@ pub(crate) fn open_run(tables: &dyn Tables, run: &RunRef) -> Result<Option<RunRe
             let open = found.filter(|found| found.close.is_none());
             Ok(open.map(|open| open.run.clone()))
         }
+        ExecutionKind::NexusOperation => {
+            let found = read::nexus_execution::find(tables, run)?;
+            let is_open = found.is_some_and(|found| found.closed_at.is_none());
+            Ok(is_open.then(|| run.clone()))
+        }
         ExecutionKind::Activity | ExecutionKind::Schedule | ExecutionKind::BatchJob => Ok(None),
     }
 }
@@ -94,6 +108,11 @@ pub(super) fn input_and_links(
 ) -> Result<(Option<Payload>, Vec<Link>), Fault> {
     match run.kind {
         ExecutionKind::Workflow => execution::nexus::input_and_links(tables, run, operation),
+        ExecutionKind::NexusOperation => {
+            let link = read::nexus_execution::link(tables, run)?;
+            let input = read::nexus_execution::input(tables, run)?;
+            Ok((input, Vec::from_iter(link)))
+        }
         ExecutionKind::Activity | ExecutionKind::Schedule | ExecutionKind::BatchJob => {
             Err(Fault::Decode("an operation has no caller".to_owned()))
         }

@@ -182,9 +182,10 @@ pub fn listed_executions(job: &BatchJob) -> Vec<Execution> {
 pub fn type_of_executions(operation: Option<&Operation>) -> ExecutionType {
     match kind_of(operation) {
         ExecutionKind::Activity => ExecutionType::Activity,
-        ExecutionKind::Workflow | ExecutionKind::Schedule | ExecutionKind::BatchJob => {
-            ExecutionType::Workflow
-        }
+        ExecutionKind::Workflow
+        | ExecutionKind::Schedule
+        | ExecutionKind::BatchJob
+        | ExecutionKind::NexusOperation => ExecutionType::Workflow,
     }
 }
 

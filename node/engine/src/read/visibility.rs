@@ -33,6 +33,7 @@ pub use workers::WorkerFilter;
 use super::activity::{self, StoredActivityRun, activity_run};
 use super::batch::{self, StoredBatchJob};
 use super::describe;
+use super::nexus_execution::{self, StoredNexusRun};
 use super::schedule::{self, StoredSchedule, open_schedule};
 use super::target::{StoredRun, run};
 use crate::budget::Budget;
@@ -49,6 +50,7 @@ use steadfast_proto::temporal::activity::v1::ActivityExecutionListInfo;
 use steadfast_proto::temporal::batch::v1::BatchOperationInfo;
 use steadfast_proto::temporal::common::v1 as common;
 use steadfast_proto::temporal::enums::v1::WorkflowExecutionStatus;
+use steadfast_proto::temporal::nexus::v1::NexusOperationExecutionListInfo;
 use steadfast_proto::temporal::schedule::v1::ScheduleListEntry;
 use steadfast_proto::temporal::workflow::v1::WorkflowExecutionInfo;
 
@@ -78,6 +80,7 @@ enum StoredExecution {
     Activity(StoredActivityRun),
     Schedule(StoredSchedule),
     BatchJob(StoredBatchJob),
+    NexusOperation(StoredNexusRun),
 }
 
 impl StoredExecution {
@@ -92,6 +95,7 @@ impl StoredExecution {
             Self::Schedule(stored) => {
                 stored.schedule().payload_bytes() + stored.progress().payload_bytes()
             }
+            Self::NexusOperation(run) => run.payload_bytes(),
             Self::BatchJob(stored) => stored.job().request.encoded_len(),
         }
     }
@@ -101,6 +105,7 @@ impl StoredExecution {
             Self::Workflow(run) => run.search_attributes.get(name),
             Self::Activity(run) => run.search_attributes.get(name),
             Self::Schedule(stored) => stored.schedule().search_attributes.get(name),
+            Self::NexusOperation(run) => run.search_attributes.get(name),
             Self::BatchJob(_) => None,
         }
     }
@@ -160,6 +165,8 @@ impl Candidate<'_> {
                 ExecutionKind::Schedule => {
                     open_schedule(self.tables, reference)?.map(StoredExecution::Schedule)
                 }
+                ExecutionKind::NexusOperation => nexus_execution::find(self.tables, reference)?
+                    .map(StoredExecution::NexusOperation),
                 ExecutionKind::BatchJob => {
                     batch::find(self.tables, reference)?.map(StoredExecution::BatchJob)
                 }
@@ -178,6 +185,7 @@ impl Candidate<'_> {
             Some(StoredExecution::Workflow(run)) => Some(run),
             Some(
                 StoredExecution::Activity(_)
+                | StoredExecution::NexusOperation(_)
                 | StoredExecution::Schedule(_)
                 | StoredExecution::BatchJob(_),
             )
@@ -203,6 +211,14 @@ impl Candidate<'_> {
         Ok(Some(activity::list_info(run, &attempts)))
     }
 
+    /// The entry of ListNexusOperationExecutions; `None` for other executions.
+    pub fn operation_info(&self) -> Result<Option<NexusOperationExecutionListInfo>, Fault> {
+        let Some(StoredExecution::NexusOperation(run)) = self.execution()? else {
+            return Ok(None);
+        };
+        Ok(Some(nexus_execution::list_info(run)))
+    }
+
     /// The entry of ListSchedules; `None` for other executions.
     pub fn schedule_entry(&self, now: Timestamp) -> Result<Option<ScheduleListEntry>, Fault> {
         let Some(StoredExecution::Schedule(stored)) = self.execution()? else {
@@ -218,6 +234,7 @@ impl Candidate<'_> {
             Some(
                 StoredExecution::Workflow(_)
                 | StoredExecution::Activity(_)
+                | StoredExecution::NexusOperation(_)
                 | StoredExecution::Schedule(_),
             )
             | None => None,
@@ -231,6 +248,7 @@ impl Candidate<'_> {
             Some(
                 StoredExecution::Workflow(_)
                 | StoredExecution::Activity(_)
+                | StoredExecution::NexusOperation(_)
                 | StoredExecution::BatchJob(_),
             )
             | None => false,
@@ -313,7 +331,10 @@ pub(crate) fn status_name_of(row: &VisibilityRow) -> &'static str {
         ExecutionKind::Workflow | ExecutionKind::Schedule | ExecutionKind::BatchJob => {
             status_name(row.status)
         }
-        ExecutionKind::Activity => activity::status_name(row.status),
+        // Both have the same statuses.
+        ExecutionKind::Activity | ExecutionKind::NexusOperation => {
+            activity::status_name(row.status)
+        }
     }
 }
 

@@ -29,6 +29,7 @@ pub(crate) mod run_family {
     pub(crate) const CALLBACK: u8 = 20;
     pub(crate) const UPDATE_CALLBACKS: u8 = 21;
     pub(crate) const NEXUS_OPERATION: u8 = 16;
+    pub(crate) const NEXUS_INPUT: u8 = 19;
 }
 
 /// Key families of the indexes.

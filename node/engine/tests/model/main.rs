@@ -22,6 +22,7 @@ mod kinds;
 mod memory;
 mod mutations;
 mod nexus;
+mod nexus_executions;
 #[path = "../workflows/restore.rs"]
 mod restore;
 mod schedules;

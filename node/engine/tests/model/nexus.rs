@@ -61,6 +61,7 @@ impl Walk {
             0 | 1 => Some(self.endpoint_mutation()),
             2..=5 => self.operation_completion(),
             6..=25 => self.call_outcome(),
+            26..=33 => Some(self.standalone_operation(ENDPOINT)),
             _ => None,
         }
     }

@@ -168,8 +168,12 @@ pub(super) fn list(script: &mut Script, args: &Args) {
         ExecutionKind::Activity,
         ExecutionKind::Schedule,
         ExecutionKind::BatchJob,
+        ExecutionKind::NexusOperation,
     ] {
-        let filter = Filter::new(kind, &namespace, &statement).unwrap();
+        // Some columns belong to one kind.
+        let Ok(filter) = Filter::new(kind, &namespace, &statement) else {
+            continue;
+        };
         let slice = filter
             .slice(memory, kind, namespace.number, None, 512)
             .unwrap();
@@ -182,6 +186,7 @@ pub(super) fn list(script: &mut Script, args: &Args) {
             lines.push(match kind {
                 ExecutionKind::Workflow => format!("{id} {status} {} events", row.history_length),
                 ExecutionKind::Activity => format!("activity {id} {status}"),
+                ExecutionKind::NexusOperation => format!("operation {id} {status}"),
                 ExecutionKind::Schedule => format!("schedule {id}"),
                 ExecutionKind::BatchJob => format!("batch job {id} {status}"),
             });

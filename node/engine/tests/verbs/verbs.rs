@@ -9,6 +9,7 @@ mod event_text;
 mod external;
 mod namespace;
 mod nexus;
+mod nexus_execution;
 mod schedule;
 mod show;
 mod standalone;
@@ -115,6 +116,7 @@ fn step(script: &mut Script, args: &Args, below: &[String]) {
         "terminate_standalone" => standalone::terminate(script, args),
         "delete_standalone" => standalone::delete(script, args),
         "describe_standalone" => standalone::describe(script, args),
+        "operation" => nexus_execution::step(script, args),
         "operate" => standalone::operate(script, args),
         "create_schedule" => schedule::create(script, args),
         "update_schedule" => schedule::update(script, args),

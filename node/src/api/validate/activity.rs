@@ -137,7 +137,7 @@ pub(crate) fn activity_options(options: &ActivityOptions, limits: &Limits) -> Re
     Ok(())
 }
 
-fn user_metadata(metadata: Option<&UserMetadata>) -> Result<(), Status> {
+pub(super) fn user_metadata(metadata: Option<&UserMetadata>) -> Result<(), Status> {
     let Some(metadata) = metadata else {
         return Ok(());
     };

@@ -195,7 +195,8 @@ fn number_of_next_attempt<'tables>(owner: &impl Owner<'tables>, activity: &mut A
         ExecutionKind::Activity
         | ExecutionKind::Workflow
         | ExecutionKind::Schedule
-        | ExecutionKind::BatchJob => activity.attempt + 1,
+        | ExecutionKind::BatchJob
+        | ExecutionKind::NexusOperation => activity.attempt + 1,
     }
 }
 

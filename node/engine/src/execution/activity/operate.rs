@@ -104,9 +104,10 @@ pub(crate) fn unpause<'tables>(
             now
         }
         // The back-off and the start delay stay.
-        ExecutionKind::Activity | ExecutionKind::Schedule | ExecutionKind::BatchJob => {
-            activity.attempt_scheduled_at.max(now)
-        }
+        ExecutionKind::Activity
+        | ExecutionKind::Schedule
+        | ExecutionKind::BatchJob
+        | ExecutionKind::NexusOperation => activity.attempt_scheduled_at.max(now),
     };
     schedule_attempt(owner, activity, begin.after(options.wait).max(now))
 }

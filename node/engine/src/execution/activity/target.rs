@@ -55,7 +55,9 @@ pub(crate) fn find<'set, 'tables>(
         ActivityTarget::Token(token) => match token.run.kind {
             ExecutionKind::Workflow => by_token(set, token),
             ExecutionKind::Activity => standalone_by_token(set, token),
-            ExecutionKind::Schedule | ExecutionKind::BatchJob => Err(not_found().into()),
+            ExecutionKind::Schedule | ExecutionKind::BatchJob | ExecutionKind::NexusOperation => {
+                Err(not_found().into())
+            }
         },
         // Only a standalone activity has no workflow.
         ActivityTarget::Id {

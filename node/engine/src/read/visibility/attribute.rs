@@ -1,7 +1,7 @@
 //! The columns of the list: system, predefined and custom search attributes.
 
 use super::value::Value;
-use super::{Candidate, QueryError};
+use super::{Candidate, QueryError, StoredExecution};
 use crate::execution::is_set_by_server;
 use crate::id::ExecutionKind;
 use crate::reply::Fault;
@@ -33,6 +33,15 @@ pub const SYSTEM_ATTRIBUTES: &[(&str, IndexedValueType)] = &[
 const ACTIVITY_ATTRIBUTES: &[(&str, IndexedValueType)] = &[
     ("ActivityId", IndexedValueType::Keyword),
     ("ActivityType", IndexedValueType::Keyword),
+];
+
+/// The same for standalone Nexus operations.
+const OPERATION_ATTRIBUTES: &[(&str, IndexedValueType)] = &[
+    ("Endpoint", IndexedValueType::Keyword),
+    ("Operation", IndexedValueType::Keyword),
+    ("OperationId", IndexedValueType::Keyword),
+    ("RequestId", IndexedValueType::Keyword),
+    ("Service", IndexedValueType::Keyword),
 ];
 
 /// Names and types of the predefined search attributes, which the server and SDKs set.
@@ -124,9 +133,12 @@ impl Attribute {
                 IndexedValueType::try_from(*value_type).unwrap_or(IndexedValueType::Keyword);
             return Ok(made(value_type, AttributeSource::Stored(name.to_owned())));
         }
-        if let (ExecutionKind::Activity, Some((known, value_type))) =
-            (kind, lookup(ACTIVITY_ATTRIBUTES, name))
-        {
+        let of_kind = match kind {
+            ExecutionKind::Activity => ACTIVITY_ATTRIBUTES,
+            ExecutionKind::NexusOperation => OPERATION_ATTRIBUTES,
+            ExecutionKind::Workflow | ExecutionKind::Schedule | ExecutionKind::BatchJob => &[],
+        };
+        if let Some((known, value_type)) = lookup(of_kind, name) {
             return Ok(made(value_type, AttributeSource::System(known)));
         }
         if name == "ScheduleId" {
@@ -156,18 +168,19 @@ impl Attribute {
     }
 
     pub(super) fn is_workflow_status(&self) -> bool {
-        self.is_status() && self.kind != ExecutionKind::Activity
+        let standalone = [ExecutionKind::Activity, ExecutionKind::NexusOperation];
+        self.is_status() && !standalone.contains(&self.kind)
     }
 
-    /// Whether this is the workflow id, the id of a standalone activity, or the schedule id.
+    /// Whether this is the workflow id, the id of a standalone activity or operation, or the schedule id.
     pub(super) fn is_id(&self) -> bool {
-        let names = ["WorkflowId", "ActivityId"];
+        let names = ["WorkflowId", "ActivityId", "OperationId"];
         matches!(self.place, AttributeSource::System(name) if names.contains(&name))
     }
 
-    /// Whether this is the type of a workflow or of a standalone activity.
+    /// Whether this is the type of a workflow or of a standalone activity, or the name of an operation.
     pub(super) fn is_type(&self) -> bool {
-        let names = ["WorkflowType", "ActivityType"];
+        let names = ["WorkflowType", "ActivityType", "Operation"];
         matches!(self.place, AttributeSource::System(name) if names.contains(&name))
     }
 
@@ -214,6 +227,7 @@ impl Attribute {
                 ExecutionKind::Workflow | ExecutionKind::Schedule | ExecutionKind::BatchJob => {
                     system_value(name, candidate)
                 }
+                ExecutionKind::NexusOperation => operation_value(name, candidate),
                 ExecutionKind::Activity => Ok(activity_value(name, candidate)),
             },
             AttributeSource::Stored(name)
@@ -248,6 +262,26 @@ fn activity_value(name: &str, candidate: &Candidate<'_>) -> Option<Value> {
         "StateTransitionCount" => row.closed_at.map(|_| Value::Int(row.state_transitions)),
         _ => None,
     }
+}
+
+/// A value of a standalone operation. Its row has its name as the type, and its endpoint as the queue.
+fn operation_value(name: &str, candidate: &Candidate<'_>) -> Result<Option<Value>, Fault> {
+    let row = candidate.row();
+    let keyword = |text: &str| Some(Value::Keyword(text.to_owned()));
+    Ok(match name {
+        "OperationId" => keyword(&row.run.id),
+        "Operation" => keyword(&row.workflow_type),
+        "Endpoint" => keyword(&row.task_queue),
+        "Service" | "RequestId" => match candidate.execution()? {
+            Some(StoredExecution::NexusOperation(run)) if name == "Service" => {
+                keyword(&run.operation.service)
+            }
+            Some(StoredExecution::NexusOperation(run)) => keyword(&run.operation.request_id),
+            Some(_) | None => None,
+        },
+        "TaskQueue" => None,
+        other => activity_value(other, candidate),
+    })
 }
 
 fn system_value(name: &str, candidate: &Candidate<'_>) -> Result<Option<Value>, Fault> {

@@ -132,6 +132,7 @@ fn row_key(tables: &dyn Tables, run: &RunRef) -> Result<Option<Key>, Fault> {
             (run.times.started_at, closed_at)
         }
         Record::ActivityRun(run) => (run.scheduled_at, run.closed_at),
+        Record::NexusRun(run) => (run.operation.scheduled_at, run.closed_at),
         Record::Schedule(schedule) => (schedule.created_at, None),
         _ => return Ok(None),
     };

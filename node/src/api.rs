@@ -25,6 +25,7 @@ mod message;
 mod namespace;
 mod nexus_endpoint;
 mod nexus_execution;
+mod nexus_http;
 mod nexus_task;
 mod operator_service;
 mod oversize;

@@ -364,6 +364,7 @@ impl Node {
             callers.map(|it| Arc::new(Callers::new(it, shard.clone(), security.dialer())));
         let mut grpc = None;
         if grpc_listener.is_some() || http.is_some() {
+            shard.set_outbound(Arc::new(crate::outgoing::http::HttpOutbound::default()));
             let services = Services::new(shard.clone(), admin, &security, callers.clone()).await;
             if let Some(http) = http {
                 let health =

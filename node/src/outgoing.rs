@@ -6,6 +6,7 @@
 
 mod attempt;
 mod breaker;
+pub(crate) mod http;
 mod lanes;
 mod outcome;
 

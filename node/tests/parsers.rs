@@ -96,6 +96,10 @@ checks! {
     any_request_is_read_or_refused REQUEST;
     any_grpc_frame_is_read_or_refused GRPC_FRAME;
     any_peer_frame_is_read_or_refused PEER_FRAME;
+    any_nexus_link_is_read_or_refused NEXUS_LINK;
+    any_nexus_failure_is_read_or_refused NEXUS_FAILURE;
+    any_nexus_url_is_read_or_refused NEXUS_URL;
+    any_nexus_message_is_read_or_refused NEXUS_MESSAGE;
     any_log_file_is_read_or_refused LOG_FILE;
     any_state_file_is_read_or_refused STATE_FILE;
 }

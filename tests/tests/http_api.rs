@@ -4,6 +4,10 @@
 
 #[path = "http_api/beside_temporal.rs"]
 mod beside_temporal;
+#[path = "http_api/nexus.rs"]
+mod nexus;
+#[path = "http_api/nexus_calls.rs"]
+mod nexus_calls;
 #[path = "http_api/nodes.rs"]
 mod nodes;
 #[path = "http_api/port.rs"]

@@ -1,6 +1,6 @@
 //! The properties of an RPC, and the macro that makes rows and handlers from the table.
 
-use super::service::{ADMIN, OPERATOR, STANDARD, TEST, WORKFLOW};
+use super::service::{ADMIN, NEXUS_HTTP, OPERATOR, STANDARD, TEST, WORKFLOW};
 use crate::access::Right;
 use prost::Message;
 use std::collections::BTreeMap;
@@ -17,6 +17,8 @@ static BY_NAME: LazyLock<BTreeMap<&str, &Rpc>> =
 pub(crate) enum Service {
     Workflow,
     Operator,
+    /// The calls that the HTTP routes of Nexus become.
+    Nexus,
     Admin,
     Test,
     Health,
@@ -28,6 +30,7 @@ impl Service {
         Some(match name {
             "temporal.api.workflowservice.v1.WorkflowService" => Self::Workflow,
             "temporal.api.operatorservice.v1.OperatorService" => Self::Operator,
+            steadfast_nexus::route::SERVICE => Self::Nexus,
             "steadfast.admin.v1.AdminService" => Self::Admin,
             "temporal.api.testservice.v1.TestService" => Self::Test,
             "grpc.health.v1.Health" => Self::Health,
@@ -40,7 +43,7 @@ impl Service {
 
     pub(crate) fn is_temporal(self) -> bool {
         match self {
-            Self::Workflow | Self::Operator => true,
+            Self::Workflow | Self::Operator | Self::Nexus => true,
             Self::Admin | Self::Test | Self::Health | Self::Reflection => false,
         }
     }
@@ -106,7 +109,7 @@ impl Rpc {
     }
 
     pub(crate) fn all() -> impl Iterator<Item = &'static Rpc> {
-        [WORKFLOW, OPERATOR, ADMIN, TEST, STANDARD]
+        [WORKFLOW, OPERATOR, NEXUS_HTTP, ADMIN, TEST, STANDARD]
             .into_iter()
             .flatten()
     }

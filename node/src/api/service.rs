@@ -215,6 +215,22 @@ rpcs! { TEST = Test, TestService for Handlers in test, answered;
     get_current_time(GetCurrentTimeRequest) -> GetCurrentTimeResponse: Local, SystemAdmin = test_service::get_current_time;
 }
 
+/// The RPCs that `nexus_http.rs` answers.
+pub(super) const NEXUS_HTTP: &[Rpc] = &[
+    Rpc {
+        service: Service::Nexus,
+        name: steadfast_nexus::route::DISPATCH,
+        kind: Kind::Update,
+        right: Right::Writer,
+    },
+    Rpc {
+        service: Service::Nexus,
+        name: steadfast_nexus::route::COMPLETE,
+        kind: Kind::Write,
+        right: Right::Writer,
+    },
+];
+
 /// The RPCs that tonic answers.
 pub(super) const STANDARD: &[Rpc] = &[
     Rpc::local(Service::Health, "Check", Right::Anyone),

@@ -1,6 +1,7 @@
 //! Puts all services of a node behind the layers, and serves them at the gRPC port.
 
 use super::admin::AdminApi;
+use super::nexus_http::NexusServer;
 use super::service::Handlers;
 use super::{
     Admin, Api, HEADER_BYTES_MAX, MESSAGE_BYTES_MAX, STREAMS_MAX, ServeError, health, reflection,
@@ -67,6 +68,7 @@ impl Services {
         let handlers = Routes::new(health)
             .add_service(test.accept_compressed(GZIP).send_compressed(GZIP))
             .add_service(admin)
+            .add_service(NexusServer::new(api.clone()))
             .add_service(operator)
             .add_service(workflow);
         Self {

@@ -83,6 +83,11 @@ pub(crate) fn caller_of<T>(request: &tonic::Request<T>) -> Option<Arc<Caller>> {
     facts.caller.get().cloned()
 }
 
+/// Returns the route for which the layers have admitted a call.
+pub(crate) fn route_of<T>(request: &tonic::Request<T>) -> Option<&Route> {
+    request.extensions().get::<Arc<Facts>>()?.route.get()
+}
+
 /// Tells the audit log what a call is about.
 pub(crate) fn note<T>(request: &tonic::Request<T>, subject: impl ToString) {
     if let Some(facts) = request.extensions().get::<Arc<Facts>>() {

@@ -1,4 +1,4 @@
-//! Connects the web page and the HTTP API to the layers of the node.
+//! Connects the web page, the HTTP API and the routes of Nexus to the layers of the node.
 
 use super::other_sites::{Hosts, refuse_other_sites};
 use crate::access::Security;
@@ -94,12 +94,15 @@ impl Web {
     pub(super) fn router(self) -> Router {
         let Some(stack) = self.stack else {
             let missing = any((StatusCode::NOT_FOUND, SWITCHED_OFF));
-            return Router::new()
+            let paths = steadfast_nexus::PATHS.iter();
+            return paths
+                .fold(Router::new(), |all, path| all.route(path, missing.clone()))
                 .route("/", get(SWITCHED_OFF))
                 .route("/ui/{*rest}", missing.clone())
                 .route("/api/{*rest}", missing);
         };
         steadfast_gateway::router(stack.clone())
+            .merge(steadfast_nexus::router(stack.clone()))
             .merge(steadfast_page::router(stack, self.options))
             .layer(from_fn_with_state(Arc::new(self.hosts), refuse_other_sites))
     }

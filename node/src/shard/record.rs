@@ -152,12 +152,7 @@ impl View {
 
     /// Returns the addresses to which the calls of a namespace may go.
     pub(crate) fn allowed_addresses(&self, namespace: &str) -> Result<AllowedAddresses, Fault> {
-        let queue = None;
-        let value = |key| setting_in(self, key, &Scope { namespace, queue });
-        // Temporal 1.31 has the second name.
-        let value =
-            value("callback.allowedAddresses")?.or(value("component.callbacks.allowedAddresses")?);
-        Ok(AllowedAddresses::from_json(&value.unwrap_or_default()))
+        crate::outgoing::http::allowed_addresses(self, namespace)
     }
 
     /// Returns the index of the last log entry that the view contains; 0 before the first.

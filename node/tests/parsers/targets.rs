@@ -2,6 +2,8 @@
 
 #[path = "filter.rs"]
 mod filter;
+#[path = "nexus.rs"]
+mod nexus;
 #[path = "times.rs"]
 mod times;
 
@@ -106,4 +108,28 @@ pub const STATE_FILE: Target = Target {
     name: "state_file",
     read: state::fuzz::read,
     samples: state::fuzz::samples,
+};
+
+pub const NEXUS_LINK: Target = Target {
+    name: "nexus_link",
+    read: |input| text(input, nexus::links),
+    samples: || texts(nexus::LINKS),
+};
+
+pub const NEXUS_FAILURE: Target = Target {
+    name: "nexus_failure",
+    read: nexus::failures,
+    samples: || texts(nexus::FAILURES),
+};
+
+pub const NEXUS_URL: Target = Target {
+    name: "nexus_url",
+    read: |input| text(input, nexus::urls),
+    samples: || texts(nexus::URLS),
+};
+
+pub const NEXUS_MESSAGE: Target = Target {
+    name: "nexus_message",
+    read: |input| text(input, nexus::messages),
+    samples: || texts(nexus::MESSAGES),
 };

@@ -3,11 +3,11 @@
 use super::body::message;
 use super::room::Room;
 use super::{Answer, Call, Next, Step};
-use crate::api::Api;
 use crate::api::call::FORWARDED_HEADER;
 use crate::api::route::Route;
-use crate::api::rpc::Kind;
+use crate::api::rpc::{Kind, Service};
 use crate::api::status::convert_unavailable;
+use crate::api::{Api, nexus_http};
 use crate::shard::Unavailable;
 use std::sync::Arc;
 
@@ -31,7 +31,10 @@ impl Step for Receive {
         let (request, _admitted) = received.await?;
         // The body changes here, and the leader refuses a body of another length than announced.
         call.parts.headers.remove(http::header::CONTENT_LENGTH);
-        let route = || Route::read(rpc.name, message(&request));
+        let route = || match rpc.service == Service::Nexus {
+            true => nexus_http::route(api, message(&request)),
+            false => Route::read(rpc.name, message(&request)),
+        };
         call.facts.route.get_or_init(route);
         call.request = request;
         next.call(call).await

@@ -6,7 +6,7 @@ use super::{Answer, Call, Facts, Next, Step};
 use crate::access::{Caller, Denied, Right, Role, check_stored_key};
 use crate::api::Api;
 use crate::api::route::{Hidden, Reach};
-use crate::api::rpc::{Kind, Rpc};
+use crate::api::rpc::{Kind, Rpc, Service};
 use crate::api::status::convert_fault;
 use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
@@ -70,6 +70,11 @@ fn check(api: &Api, rpc: &Rpc, facts: &Facts) -> Result<(), Status> {
         Right::Writer => &[Role::Write],
         Right::Admin => &[Role::Admin],
     };
+    // This node may not know the endpoint or the namespace yet, so the leader decides.
+    let is_unknown = facts.route.get().is_some_and(|it| it.namespace.is_empty());
+    if rpc.service == Service::Nexus && is_unknown && facts.is_checked_by_follower.load(Relaxed) {
+        return Ok(());
+    }
     check_namespaces(api, caller, roles, facts)
 }
 

@@ -1,0 +1,138 @@
+//! Makes the calls to URLs over HTTP. Each attempt checks its address against the configuration.
+
+use super::{Outbound, outcome};
+use futures::FutureExt;
+use futures::future::{BoxFuture, ready};
+use std::sync::Arc;
+use std::time::Duration;
+use steadfast_engine::id::NamespaceNumber;
+use steadfast_engine::limits::Scope;
+use steadfast_engine::outgoing::{
+    Call, CallKind, CallOutcome, CallRequest, Completion, CompletionOutcome, Target,
+};
+use steadfast_engine::proto::Proto;
+use steadfast_engine::read::namespace::{by_number, setting, setting_in};
+use steadfast_engine::tables::Namespace;
+use steadfast_engine::{Fault, Tables, Timestamp};
+use steadfast_nexus::client::{Client, callback_url};
+use steadfast_nexus::completion::{Completion as HttpCompletion, Outcome};
+use steadfast_nexus::failure::call_error;
+use steadfast_nexus::{AllowedAddresses, link};
+use steadfast_proto::temporal::nexus::v1::request::Variant;
+
+const TEMPLATE_KEY: &str = "component.nexusoperations.callback.endpoint.template";
+
+/// The way out of a real node.
+#[derive(Debug, Default)]
+pub(crate) struct HttpOutbound(Arc<Client>);
+
+impl Outbound for HttpOutbound {
+    fn call(
+        &self,
+        tables: &dyn Tables,
+        caller: NamespaceNumber,
+        call: Call,
+        limit: Duration,
+    ) -> BoxFuture<'static, CallOutcome> {
+        // The call is retried, because the operator can mend the configuration.
+        let refused = |why| ready(outcome::error(call_error(why, true))).boxed();
+        self.begin(tables, caller, call, limit)
+            .unwrap_or_else(refused)
+    }
+}
+
+impl HttpOutbound {
+    fn begin(
+        &self,
+        tables: &dyn Tables,
+        caller: NamespaceNumber,
+        call: Call,
+        limit: Duration,
+    ) -> Result<BoxFuture<'static, CallOutcome>, String> {
+        let caller = by_number(tables, caller).map_err(unreadable)?;
+        let (Some(caller), Target::Url(url)) = (caller, &call.target) else {
+            return Err("the call has no namespace or no URL".to_owned());
+        };
+        let allowed = allowed_addresses(tables, &caller.name).map_err(unreadable)?;
+        let (address, client) = (allowed.check(url)?, self.0.clone());
+        match call.request {
+            CallRequest::Nexus(mut request) => {
+                let mut kind = CallKind::CancelOperation;
+                if let Some(Variant::StartOperation(start)) = &mut request.variant {
+                    start.callback = own_callback_url(tables, &caller)?;
+                    kind = CallKind::StartOperation;
+                }
+                Ok(Box::pin(async move {
+                    outcome::of(kind, client.invoke(&address, &request, limit).await)
+                }))
+            }
+            CallRequest::Completion(mut completion) => Ok(Box::pin(async move {
+                let headers = std::mem::take(&mut completion.headers);
+                let sent = client.complete(&address, to_http(completion), headers, limit);
+                let sent = sent.await;
+                sent.map_or_else(outcome::error, |()| CallOutcome::Accepted)
+            })),
+        }
+    }
+}
+
+fn unreadable(fault: Fault) -> String {
+    tracing::error!(%fault, "a read failed");
+    "the node's storage failed".to_owned()
+}
+
+/// Returns the addresses to which the calls of a namespace may go.
+pub(crate) fn allowed_addresses(
+    tables: &dyn Tables,
+    namespace: &str,
+) -> Result<AllowedAddresses, Fault> {
+    let queue = None;
+    let value = |key| setting_in(tables, key, &Scope { namespace, queue });
+    // Temporal 1.31 has the second name.
+    let value =
+        value("callback.allowedAddresses")?.or(value("component.callbacks.allowedAddresses")?);
+    Ok(AllowedAddresses::from_json(&value.unwrap_or_default()))
+}
+
+/// Returns the URL at which an external endpoint completes the operations of a namespace.
+fn own_callback_url(tables: &dyn Tables, caller: &Namespace) -> Result<String, String> {
+    let template = setting(tables, TEMPLATE_KEY).map_err(unreadable)?;
+    match template.as_ref().and_then(|template| template.as_str()) {
+        // The second is Temporal's default.
+        None | Some("" | "unset") => Err(format!("an external endpoint needs {TEMPLATE_KEY}")),
+        Some(template) => callback_url(template, &caller.name, &caller.id)
+            .map_err(|why| format!("{TEMPLATE_KEY}: {why}")),
+    }
+}
+
+fn to_http(completion: Completion) -> HttpCompletion {
+    let links = completion.links.iter();
+    HttpCompletion {
+        links: links.filter_map(|it| link::to_nexus(it)).collect(),
+        outcome: match completion.outcome {
+            CompletionOutcome::Succeeded(result) => Outcome::Succeeded(result.map(|it| it.0)),
+            CompletionOutcome::Failed(failure) => Outcome::Failed(failure.0),
+            CompletionOutcome::Canceled(failure) => Outcome::Canceled(failure.0),
+        },
+        operation_token: completion.operation_token,
+        start_time: completion.start_time.map(Timestamp::to_proto),
+        close_time: completion.close_time.map(Timestamp::to_proto),
+    }
+}
+
+/// Converts a completion that has arrived over HTTP.
+pub(crate) fn from_http(completion: HttpCompletion) -> Completion {
+    let links = link::all_from_nexus(&completion.links);
+    Completion {
+        outcome: match completion.outcome {
+            Outcome::Succeeded(result) => CompletionOutcome::Succeeded(result.map(Proto)),
+            Outcome::Failed(failure) => CompletionOutcome::Failed(Proto(failure)),
+            Outcome::Canceled(failure) => CompletionOutcome::Canceled(Proto(failure)),
+        },
+        operation_token: completion.operation_token,
+        start_time: completion.start_time.as_ref().map(Timestamp::from_proto),
+        close_time: completion.close_time.as_ref().map(Timestamp::from_proto),
+        links: links.into_iter().map(Proto).collect(),
+        headers: [].into(),
+    }
+}

@@ -44,9 +44,8 @@ async fn serve(State(port): State<Port>, request: Request) -> Response {
     discard(body).await;
     let Answer { status, message } = answer.unwrap_or_else(|status| Answer::of_status(&status));
     let status = StatusCode::from_u16(status).unwrap_or(StatusCode::INTERNAL_SERVER_ERROR);
+    // No name here may begin with `content-`, because callers take such headers for the payload's.
     let guards = [
-        // A worker chooses the type of its result. That must not become a page of this node.
-        (header::CONTENT_SECURITY_POLICY, "sandbox"),
         (header::X_CONTENT_TYPE_OPTIONS, "nosniff"),
         (header::CACHE_CONTROL, "no-store"),
     ];

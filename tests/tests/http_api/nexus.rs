@@ -141,6 +141,8 @@ async fn a_follower_serves_starts_and_cancellations_to_the_writers_of_the_namesp
     let echoed = finish(waiting).await;
     assert_eq!((echoed.code, &*echoed.text), (200, "[1.50]"));
     assert!(echoed.headers.contains("content-type: application/json"));
+    // Callers take each further header of this kind for the payload's.
+    assert_eq!(echoed.headers.matches("\ncontent-").count(), 2);
 
     for (path, variant, code, body) in [
         (

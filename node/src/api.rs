@@ -30,6 +30,7 @@ mod nexus_task;
 mod operator_service;
 mod oversize;
 mod page;
+mod pause;
 mod quarantine;
 mod reflection;
 mod route;

@@ -26,6 +26,7 @@ use steadfast_engine::outgoing::{
     self, Call, CallKind, CallOutcome, CallRequest, CompletionOutcome, Destination, ReadyCall,
 };
 use steadfast_engine::{Fault, Tables};
+use steadfast_proto::temporal::common::v1::Callback;
 use steadfast_proto::temporal::common::v1::callback::Variant;
 use steadfast_proto::temporal::enums::v1::{
     CallbackState, NexusOperationCancellationState, PendingNexusOperationState,
@@ -288,13 +289,24 @@ pub(crate) fn show_blocked(
         }
     }
     for info in &mut described.callbacks {
-        if info.state() == CallbackState::Scheduled
-            && let Some(Variant::Nexus(callback)) =
-                info.callback.as_ref().and_then(|it| it.variant.as_ref())
-            && is_blocked(CallKind::Callback, &callback.url)
-        {
-            info.set_state(CallbackState::Blocked);
-            BLOCKED_REASON.clone_into(&mut info.blocked_reason);
-        }
+        let (state, reason) = (&mut info.state, &mut info.blocked_reason);
+        show_blocked_callback(shard, caller, info.callback.as_ref(), state, reason);
+    }
+}
+
+/// Shows a scheduled callback as blocked if its circuit breaker is open.
+pub(crate) fn show_blocked_callback(
+    shard: &Shard,
+    caller: NamespaceNumber,
+    callback: Option<&Callback>,
+    state: &mut i32,
+    reason: &mut String,
+) {
+    if *state == i32::from(CallbackState::Scheduled)
+        && let Some(Variant::Nexus(nexus)) = callback.and_then(|it| it.variant.as_ref())
+        && is_blocked(shard, caller, CallKind::Callback, &nexus.url)
+    {
+        *state = CallbackState::Blocked.into();
+        BLOCKED_REASON.clone_into(reason);
     }
 }

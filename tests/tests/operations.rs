@@ -3,6 +3,8 @@
 
 #![expect(clippy::unwrap_used, reason = "a failing step of a test ends it")]
 
+#[path = "operations/callbacks.rs"]
+mod callbacks;
 #[path = "operations/config_file.rs"]
 mod config_file;
 #[path = "operations/overview.rs"]

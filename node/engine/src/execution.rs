@@ -20,6 +20,7 @@ mod links;
 mod next_run;
 mod open;
 mod own_search_attributes;
+mod pause;
 mod requests;
 mod reset;
 mod reset_points;
@@ -36,6 +37,7 @@ pub use next_run::NextRun;
 pub use open::Opening;
 pub(crate) use open::{new_run_id, start_timeouts};
 pub(crate) use own_search_attributes::{REPORTED_PROBLEMS, is_set_by_server};
+pub use pause::NOT_PAUSED;
 pub(crate) use reset::{Fork, ReapplyFilter};
 pub use reset_points::reset_points;
 pub use update::{ACCEPTED_UPDATE_COMPLETED_WORKFLOW, ReappliedUpdate, updates_to_reapply};
@@ -58,7 +60,6 @@ use crate::visibility;
 use prost::Message;
 use std::sync::Arc;
 use steadfast_planted::{Bug, planted};
-use steadfast_proto::temporal::enums::v1::WorkflowExecutionStatus;
 use steadfast_proto::temporal::history::v1::HistoryEvent;
 
 /// One run and the mutation's write set.
@@ -72,6 +73,8 @@ pub struct Execution<'set, 'tables> {
     pub(crate) limits: Arc<NamespaceLimits>,
     batch: Vec<HistoryEvent>,
     is_new: bool,
+    /// The status that the run's row in the list shows.
+    listed_status: i32,
     /// A workflow task was scheduled here and still needs a queue or a poller.
     dispatch: bool,
     task_ended: bool,
@@ -109,6 +112,7 @@ impl<'set, 'tables> Execution<'set, 'tables> {
         let (leaves_parent, leaves_schedule) = (false, false);
         Ok(Self {
             set,
+            listed_status: run.status,
             run,
             limits,
             batch,
@@ -225,7 +229,11 @@ impl<'set, 'tables> Execution<'set, 'tables> {
             self.run.state_transitions += 1;
         }
         self.write_batches();
-        if self.is_new || self.closed_here && !planted(Bug::ClosedRunStaysListed) {
+        let has_other_status = self.is_open() && self.run.status != self.listed_status;
+        if self.is_new
+            || has_other_status
+            || self.closed_here && !planted(Bug::ClosedRunStaysListed)
+        {
             self.write_row()?;
         }
         let run = self.run.run.clone();
@@ -290,8 +298,7 @@ impl<'set, 'tables> Execution<'set, 'tables> {
             history_bytes: filled(run.history_bytes),
             state_transitions: filled(run.state_transitions),
         };
-        let running = i32::from(WorkflowExecutionStatus::Running);
-        let before = (!self.is_new).then_some(running);
+        let before = (!self.is_new).then_some(self.listed_status);
         visibility::put_row(self.set, row, before, &run.search_attributes)
     }
 

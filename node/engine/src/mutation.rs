@@ -34,6 +34,7 @@ mod new_run;
 pub(crate) mod operate_activities;
 mod operate_activities_once;
 pub(crate) mod patch_schedule;
+pub(crate) mod pause_workflow_execution;
 pub(crate) mod purge_namespace;
 pub(crate) mod quarantine_run;
 pub(crate) mod raise_engine_version;
@@ -70,6 +71,7 @@ mod target;
 pub(crate) mod terminate_activity_execution;
 mod terminate_nexus_operation_execution;
 pub(crate) mod terminate_workflow_execution;
+pub(crate) mod unpause_workflow_execution;
 pub(crate) mod update_namespace;
 mod update_nexus_endpoint;
 pub(crate) mod update_schedule;
@@ -87,6 +89,7 @@ use crate::time::{Span, Timestamp};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
 use steadfast_proto::temporal::activity::v1::ActivityOptions;
+use steadfast_proto::temporal::history::v1 as history;
 use steadfast_proto::temporal::nexus::v1::EndpointSpec;
 use steadfast_proto::temporal::workflowservice::v1 as wire;
 
@@ -396,6 +399,14 @@ pub enum Mutation {
     RequestCancelNexusOperationExecution(Proto<wire::RequestCancelNexusOperationExecutionRequest>),
     TerminateNexusOperationExecution(Proto<wire::TerminateNexusOperationExecutionRequest>),
     DeleteNexusOperationExecution(Proto<wire::DeleteNexusOperationExecutionRequest>),
+    PauseWorkflowExecution {
+        target: ExecutionTarget,
+        event: Proto<history::WorkflowExecutionPausedEventAttributes>,
+    },
+    UnpauseWorkflowExecution {
+        target: ExecutionTarget,
+        event: Proto<history::WorkflowExecutionUnpausedEventAttributes>,
+    },
 }
 
 /// One step of a batch job.

@@ -51,6 +51,11 @@ pub(crate) trait Owner<'tables> {
     /// Returns whether the execution is open and not quarantined.
     fn is_active(&self) -> bool;
 
+    /// Returns whether the execution is a paused workflow, whose activities must wait.
+    fn is_paused(&self) -> bool {
+        false
+    }
+
     /// Returns the priority of activities that have none of their own.
     fn priority(&self) -> Option<&Priority>;
 
@@ -144,6 +149,10 @@ impl<'tables> Owner<'tables> for AnyOwner<'_, 'tables> {
 
     fn is_active(&self) -> bool {
         self.inner().is_active()
+    }
+
+    fn is_paused(&self) -> bool {
+        self.inner().is_paused()
     }
 
     fn priority(&self) -> Option<&Priority> {

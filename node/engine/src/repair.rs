@@ -1,5 +1,5 @@
 //! Gives executions the due items and queue entries that they lack: one execution after its
-//! quarantine, and all open ones after an upgrade from rules that could lose a timer.
+//! quarantine or pause, and all open ones after an upgrade from rules that could lose a timer.
 //!
 //! Both stop when the budget is spent. A due item then holds the key at which they continue.
 

@@ -159,6 +159,8 @@ rules! {
         "Worker deployments have versions, which decide which workers get a task.";
     Callbacks 3
         "Workflows, updates and standalone activities have completion callbacks. A start can attach links alone.";
+    WorkflowPause 3
+        "Operators pause and unpause workflows.";
 }
 
 impl Meta {

@@ -110,6 +110,8 @@ impl Schema {
             Mutation::StartActivityExecution(request) => self.strip(request),
             Mutation::RequestCancelActivityExecution(request) => self.strip(request),
             Mutation::TerminateActivityExecution(request) => self.strip(request),
+            Mutation::PauseWorkflowExecution { event, .. } => self.strip(event),
+            Mutation::UnpauseWorkflowExecution { event, .. } => self.strip(event),
             Mutation::DeleteActivityExecution(request) => self.strip(request),
             Mutation::StartNexusOperationExecution(request) => self.strip(request),
             Mutation::RequestCancelNexusOperationExecution(request) => self.strip(request),

@@ -72,7 +72,8 @@ pub fn read(message: &Message) -> Result<Payload, String> {
     let headers = message.first_values();
     let headers = headers.filter_map(|(name, it)| Some((name.strip_prefix(CONTENT_PREFIX)?, it)));
     // Many proxies add a security policy, which says nothing about the payload.
-    let headers = headers.filter(|(name, _)| !matches!(*name, "length" | ENCODING | "security-policy"));
+    let headers =
+        headers.filter(|(name, _)| !matches!(*name, "length" | ENCODING | "security-policy"));
     let mut headers: Vec<(&str, &str)> = headers.collect();
     let known = match headers[..] {
         [] if message.body.is_empty() => Some(vec![(ENCODING, "binary/null")]),

@@ -4,6 +4,7 @@ use super::call::Call;
 use super::status::{convert_fault, convert_refusal, convert_unavailable, invalid};
 use super::token::{self, ActivityToken};
 use super::{Api, RequiredState, validate};
+use crate::outgoing::show_blocked_callback;
 use crate::shard::{Class, View};
 use steadfast_engine::callback;
 use steadfast_engine::id::RunRef;
@@ -108,10 +109,20 @@ pub(crate) async fn describe_activity_execution(
     let input = request
         .include_input
         .then(|| attempts.scheduled.input.clone());
-    let callbacks = match attempts.added.callbacks {
+    let mut callbacks = match attempts.added.callbacks {
         Some(_) => callback::describe::of_activity(&view, &run.run).map_err(to_status)?,
         None => Vec::new(),
     };
+    for info in callbacks.iter_mut().filter_map(|it| it.info.as_mut()) {
+        let (state, reason) = (&mut info.state, &mut info.blocked_reason);
+        show_blocked_callback(
+            &api.shard,
+            run.run.namespace,
+            info.callback.as_ref(),
+            state,
+            reason,
+        );
+    }
     let outcome = request.include_outcome.then(|| activity::outcome(&run));
     Ok(wire::DescribeActivityExecutionResponse {
         run_id: run.run_id.clone(),

@@ -1,7 +1,7 @@
 //! Runs: start, signal, cancel, terminate, delete, describe.
 
 use super::answer::{self, Events};
-use super::status::{convert_fault, convert_refusal, invalid};
+use super::status::{convert_fault, convert_refusal};
 use super::{Api, RequiredState, validate};
 use crate::readers::Lane;
 use crate::shard::Class;
@@ -174,38 +174,6 @@ pub(crate) async fn delete_workflow_execution(
     api.propose(Class::Drains, Mutation::DeleteWorkflowExecution(target))
         .await?;
     Ok(wire::DeleteWorkflowExecutionResponse {})
-}
-
-/// Refuses to pause workflows, as Temporal does by default.
-pub(crate) async fn pause_workflow_execution(
-    api: &Api,
-    request: Request<wire::PauseWorkflowExecutionRequest>,
-) -> Result<wire::PauseWorkflowExecutionResponse, Status> {
-    let namespace = request.into_inner().namespace;
-    api.namespace(&namespace, RequiredState::Open).await?;
-    Err(Status::unimplemented(format!(
-        "workflow pause is not enabled for namespace: {namespace}"
-    )))
-}
-
-/// Finds no paused workflow, because none can be paused.
-pub(crate) async fn unpause_workflow_execution(
-    api: &Api,
-    request: Request<wire::UnpauseWorkflowExecutionRequest>,
-) -> Result<wire::UnpauseWorkflowExecutionResponse, Status> {
-    let request = request.into_inner();
-    let namespace = api
-        .namespace(&request.namespace, RequiredState::Open)
-        .await?;
-    if request.workflow_id.is_empty() {
-        let text = "Can't load workflow execution.  WorkflowId not set.";
-        return Err(invalid(text));
-    }
-    let (view, id) = (api.read().await?, &request.workflow_id);
-    resolve(&view, namespace.number, id, &request.run_id)
-        .map_err(|fault| convert_fault(&fault))?
-        .map_err(convert_refusal)?;
-    Err(Status::failed_precondition("workflow is not paused."))
 }
 
 pub(crate) async fn describe_workflow_execution(

@@ -50,7 +50,7 @@ pub(crate) async fn query_workflow(
             variant: Some(link::Variant::Workflow(workflow)),
         })
     };
-    if is_rejected(request.query_reject_condition, run.status) {
+    if run.is_paused() || is_rejected(request.query_reject_condition, run.status) {
         return Ok(wire::QueryWorkflowResponse {
             query_rejected: Some(QueryRejected { status: run.status }),
             link: link("Query rejected"),

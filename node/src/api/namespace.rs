@@ -221,12 +221,15 @@ fn description(
     config.bad_binaries.get_or_insert_default();
     let mut info = describe::namespace_info(described);
     let meta = namespace::meta(tables).map_err(|fault| convert_fault(&fault))?;
+    let allows_pause =
+        namespace::allows_pause(tables, &described.name).map_err(|fault| convert_fault(&fault))?;
     let callbacks = namespace::callback_limits(tables, &described.name)
         .map_err(|fault| convert_fault(&fault))?;
     let has_operations = super::nexus_execution::is_enabled(tables, &described.name)?;
     info.capabilities = Some(namespace_wire::namespace_info::Capabilities {
         workflow_update_callbacks: callbacks.on_updates && meta.follows(Rule::Callbacks),
         standalone_nexus_operation: has_operations && meta.follows(Rule::Nexus),
+        workflow_pause: allows_pause && meta.follows(Rule::WorkflowPause),
         ..capabilities(&meta)
     });
     info.supports_schedules = meta.follows(Rule::Schedules);

@@ -9,7 +9,7 @@ use super::unimplemented::{DEPLOYMENTS, VERSION_RULES, VERSION_SETS, denied, nam
 use super::{
     Api, activity_execution, activity_operations, activity_task, admin, api_key, batch, count,
     deployment, execution, history, message, namespace, nexus_endpoint, nexus_execution,
-    nexus_task, operator_service, quarantine, schedule, system, task_queue, task_queue_list,
+    nexus_task, operator_service, pause, quarantine, schedule, system, task_queue, task_queue_list,
     test_service, update, update_with_start, visibility, worker, worker_list, workflow_options,
     workflow_task,
 };
@@ -56,8 +56,8 @@ rpcs! { WORKFLOW = Workflow, WorkflowService for Handlers in workflow, answered;
     request_cancel_workflow_execution(RequestCancelWorkflowExecutionRequest) -> RequestCancelWorkflowExecutionResponse: Write, Writer = execution::request_cancel_workflow_execution;
     reset_workflow_execution(ResetWorkflowExecutionRequest) -> ResetWorkflowExecutionResponse: Write, Writer = execution::reset_workflow_execution;
     terminate_workflow_execution(TerminateWorkflowExecutionRequest) -> TerminateWorkflowExecutionResponse: Write, Writer = execution::terminate_workflow_execution;
-    pause_workflow_execution(PauseWorkflowExecutionRequest) -> PauseWorkflowExecutionResponse: Write, Writer = execution::pause_workflow_execution;
-    unpause_workflow_execution(UnpauseWorkflowExecutionRequest) -> UnpauseWorkflowExecutionResponse: Write, Writer = execution::unpause_workflow_execution;
+    pause_workflow_execution(PauseWorkflowExecutionRequest) -> PauseWorkflowExecutionResponse: Write, Writer = pause::pause_workflow_execution;
+    unpause_workflow_execution(UnpauseWorkflowExecutionRequest) -> UnpauseWorkflowExecutionResponse: Write, Writer = pause::unpause_workflow_execution;
     delete_workflow_execution(DeleteWorkflowExecutionRequest) -> DeleteWorkflowExecutionResponse: Write, Writer = execution::delete_workflow_execution;
     describe_workflow_execution(DescribeWorkflowExecutionRequest) -> DescribeWorkflowExecutionResponse: Read, Reader = execution::describe_workflow_execution;
     get_workflow_execution_history(GetWorkflowExecutionHistoryRequest) -> GetWorkflowExecutionHistoryResponse: Wait, ReaderOrWorker = history::get_workflow_execution_history;

@@ -110,6 +110,8 @@ fn may_be_buffered(event: &HistoryEvent) -> bool {
             | EventType::WorkflowExecutionSignaled
             | EventType::WorkflowExecutionCancelRequested
             | EventType::WorkflowExecutionOptionsUpdated
+            | EventType::WorkflowExecutionPaused
+            | EventType::WorkflowExecutionUnpaused
             | EventType::TimerFired
             | EventType::NexusOperationCompleted
             | EventType::NexusOperationFailed
@@ -130,7 +132,7 @@ fn check_end(run: &Run, events: &[HistoryEvent], name: &impl Fn() -> String, rep
         });
         return;
     }
-    if run.workflow_task.is_some() || run.first_task_pending {
+    if run.workflow_task.is_some() || run.first_task_pending || run.is_paused() {
         return;
     }
     let last = events.iter().rev().find(|event| !is_command_event(event));

@@ -9,9 +9,11 @@ use crate::{pending, quarantine};
 /// Checks an execution that is open and not quarantined.
 pub(super) fn check(tables: &dyn Tables, run: &RunRef, report: &mut Report) -> Result<(), Fault> {
     let (from, end) = pending::key_range(run);
+    let is_paused = crate::read::run(tables, run)?.is_some_and(|run| run.is_paused());
     for (key, record) in tables.scan(&from, &end, usize::MAX, false)? {
         for needed in pending::needed(run, &key, &record) {
-            if tables.get(&needed.key(run))?.is_none() {
+            let may_lack = is_paused && matches!(needed, pending::Needed::Task { .. });
+            if !may_lack && tables.get(&needed.key(run))?.is_none() {
                 report.require(is_being_repaired(tables, run)?, || {
                     format!("{}/{}: {needed:?} is not in its index", run.id, run.number)
                 });

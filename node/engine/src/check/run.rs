@@ -7,7 +7,7 @@ use steadfast_proto::temporal::enums::v1::WorkflowExecutionStatus;
 
 pub(super) fn check(tables: &dyn Tables, run: &Run, report: &mut Report) -> Result<(), Fault> {
     let name = || format!("{}/{}", run.run.id, run.run.number);
-    let running = run.status == i32::from(WorkflowExecutionStatus::Running);
+    let running = run.status == i32::from(WorkflowExecutionStatus::Running) || run.is_paused();
     report.require(running == run.close.is_none(), || {
         format!(
             "{}: status {} and the close facts differ",
@@ -15,6 +15,10 @@ pub(super) fn check(tables: &dyn Tables, run: &Run, report: &mut Report) -> Resu
             run.status
         )
     });
+    report.require(
+        !running || run.is_paused() == run.added.pause.is_some(),
+        || format!("{}: its status and its pause differ", name()),
+    );
     let counts = [
         ("timers", run.pending_timers, keys::timer_prefix(&run.run)),
         (
@@ -97,6 +101,9 @@ fn check_workflow_task(run: &Run, report: &mut Report) {
     });
     match task.phase {
         WorkflowTaskPhase::Scheduled { .. } => {
+            report.require(!run.is_paused(), || {
+                format!("{}: a task waits although the run is paused", name())
+            });
             let speculative = task.kind == WorkflowTaskKind::Speculative;
             report.require(
                 !speculative || task.scheduled_event_id == run.next_event_id,

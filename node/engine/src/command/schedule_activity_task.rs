@@ -29,7 +29,8 @@ pub(super) fn apply(
     let cause = Cause::BadScheduleActivityAttributes;
     let limits = &execution.limits;
     let pending_max = limits.pending_activities_max;
-    let eager = attributes.request_eager_execution && limits.eager_activities;
+    let eager =
+        attributes.request_eager_execution && limits.eager_activities && !execution.run.is_paused();
     check_names(&attributes, limits).map_err(|text| CommandError::bad(cause, text))?;
     let retry_policy = limits.activity_retry.fill(attributes.retry_policy.as_ref());
     retry::validate(&retry_policy).map_err(|text| CommandError::bad(cause, text))?;

@@ -179,11 +179,17 @@ pub(crate) fn store_with_due_times<'tables>(
     put(owner, activity);
 }
 
-/// Hands a queued activity to a waiting poller, or puts it into its queue.
+/// Hands a queued activity to a waiting poller, or puts it into its queue. That of a paused workflow
+/// waits outside of the queue.
 pub(crate) fn dispatch<'tables>(
     owner: &mut impl Owner<'tables>,
     mut activity: Box<Activity>,
 ) -> Result<(), Fault> {
+    if owner.is_paused() {
+        activity.state = ActivityState::Queued { task: 0 };
+        put(owner, activity);
+        return Ok(());
+    }
     let queue = queue_of(owner, &activity);
     let priority = priority::merged(activity.scheduled.priority.as_ref(), owner.priority());
     let reservation = task_queue::take_reservation(owner.set_mut(), &queue, priority.as_ref())?;
@@ -240,7 +246,7 @@ pub(crate) fn find_claimable<'tables>(
     scheduled_event_id: i64,
     sequence: u64,
 ) -> Result<Option<Box<Activity>>, Fault> {
-    if !owner.is_active() {
+    if !owner.is_active() || owner.is_paused() {
         return Ok(None);
     }
     let mut activity = load(owner, scheduled_event_id)?;

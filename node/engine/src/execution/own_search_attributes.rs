@@ -1,5 +1,5 @@
 //! Search attributes that the server itself sets: the builds of the workers of a run, repeated
-//! failures of its workflow tasks, and the types of its paused activities.
+//! failures of its workflow tasks, its pause, and the types of its paused activities.
 
 use super::Execution;
 use crate::proto::{Proto, keyword_list_payload};
@@ -94,7 +94,7 @@ impl Execution<'_, '_> {
         self.run.added.problem.clear();
     }
 
-    /// Updates the search attribute that lists the types of paused activities.
+    /// Updates the search attribute that lists the pause of the workflow and the types of paused activities.
     pub(crate) fn note_paused_activities(&mut self) -> Result<(), Fault> {
         let prefix = keys::activity_prefix(&self.run.run);
         let mut types = BTreeMap::new();
@@ -133,11 +133,20 @@ impl Execution<'_, '_> {
     }
 
     fn set_pause_info(&mut self, types: &BTreeMap<String, usize>) {
-        if types.is_empty() {
+        let mut entries = Vec::new();
+        if let Some(pause) = &self.run.added.pause {
+            entries.push(format!("Workflow:{}", self.run.run.id));
+            entries.extend((!pause.reason.is_empty()).then(|| format!("Reason:{}", pause.reason)));
+        }
+        entries.extend(
+            types
+                .keys()
+                .map(|name| format!("property:activityType={name}")),
+        );
+        if entries.is_empty() {
             self.run.search_attributes.remove(PAUSE_INFO);
         } else {
-            let entry = |name| format!("property:activityType={name}");
-            self.set_keyword_list(PAUSE_INFO, &types.keys().map(entry).collect::<Vec<_>>());
+            self.set_keyword_list(PAUSE_INFO, &entries);
         }
     }
 

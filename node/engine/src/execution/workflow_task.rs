@@ -26,6 +26,7 @@ pub(crate) mod table {
         MOVED: "scheduled" | "scheduled, speculative" | "started" | "started, speculative" => "the same", "its sticky queue has no poller", "";
         PUT_BACK: "started" | "started, transient" | "started, speculative" => "the same", "its poller had left; the next one gets it", "";
         DROPPED: "scheduled" | "scheduled, transient" | "scheduled, speculative" => "-", "the run closes", "";
+        FAILED_BY_PAUSE: "scheduled" | "scheduled, transient" => "-", "the workflow is paused", "Failed";
         FAILED_BY_RESET: "scheduled" | "started" => "-", "a reset to this task", "Started, Failed";
     }
 }
@@ -61,8 +62,8 @@ const GROWTH_FIRST: Span = Span::seconds(5);
 const GROWTH_MAX: Span = Span::seconds(600);
 
 impl Execution<'_, '_> {
-    /// Schedules a workflow task unless one is pending, the run has closed or its first task still
-    /// waits. Flushes buffered events before. [`Execution::finish`] dispatches or queues the task.
+    /// Schedules a workflow task unless one is pending, the run is closed or paused, or its first
+    /// task still waits. Flushes buffered events before. [`Execution::finish`] dispatches or queues the task.
     pub fn schedule_workflow_task(&mut self) -> Result<(), Fault> {
         let now = self.set.now;
         self.schedule_workflow_task_since(now)
@@ -88,6 +89,9 @@ impl Execution<'_, '_> {
             kind = WorkflowTaskKind::Normal;
             self.flush_buffered()?;
             self.run.workflow_task_attempt = 1;
+        }
+        if self.run.is_paused() {
+            return Ok(());
         }
         let attempt = self.run.workflow_task_attempt.max(1);
         let timeout = self.task_timeout(attempt);

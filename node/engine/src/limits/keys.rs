@@ -33,6 +33,7 @@ pub(super) enum Kind {
     ReuseInterval,
     BacklogAge,
     RetentionMin,
+    WorkflowPause,
     Callback(CallbackKey),
     ActivityRetry,
     WorkflowRetry,
@@ -111,6 +112,7 @@ keys! {
     Namespace Callback "frontend.callbackHeaderMaxLength" => CallbackKey::HeaderBytes;
     Namespace Callback "history.enableUpdateCallbacks" => CallbackKey::OnUpdates;
     Namespace Callback "activity.enableCallbacks" => CallbackKey::OnActivities;
+    Namespace WorkflowPause "frontend.WorkflowPauseEnabled";
     Namespace AttributeCount "frontend.searchAttributesNumberOfKeysLimit";
     Namespace AttributeBytes "frontend.searchAttributesSizeOfValueLimit";
     Namespace AllAttributesBytes "frontend.searchAttributesTotalSizeLimit";
@@ -148,6 +150,9 @@ keys! {
     Cluster Duration "component.callbacks.retryPolicy.initialInterval";
     Cluster Duration "component.callbacks.retryPolicy.maxInterval";
     Namespace Duration "component.callbacks.request.timeout";
+    Cluster Duration "callback.retryPolicy.initialInterval";
+    Cluster Duration "callback.retryPolicy.maxInterval";
+    Namespace Duration "callback.request.timeout";
 }
 
 impl UsedKey {
@@ -182,6 +187,7 @@ impl UsedKey {
             Kind::RetentionMin => limits.retention_min = value::span(value)?,
             Kind::Callback(key) => key.set(&mut limits.callbacks, value)?,
             Kind::Nexus(key) => limits.nexus.set(key, value)?,
+            Kind::WorkflowPause => limits.allows_pause = value.as_bool().ok_or("true or false")?,
             Kind::ActivityRetry => limits.activity_retry = value::retry_defaults(value)?,
             Kind::WorkflowRetry => limits.workflow_retry = value::retry_defaults(value)?,
             Kind::Addresses => value::check_addresses(value)?,

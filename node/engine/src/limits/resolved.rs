@@ -25,6 +25,8 @@ pub(crate) struct NamespaceLimits {
     /// The limits that all engine versions have.
     pub(crate) plain: Limits,
     pub(crate) callbacks: CallbackLimits,
+    /// Whether operators can pause workflows.
+    pub(crate) allows_pause: bool,
     pub(crate) activity_retry: RetryDefaults,
     pub(crate) workflow_retry: RetryDefaults,
     pub(crate) search_attributes: SearchAttributeLimits,
@@ -39,6 +41,7 @@ impl Default for NamespaceLimits {
         Self {
             plain: Limits::default(),
             callbacks: CallbackLimits::default(),
+            allows_pause: false,
             activity_retry: RetryDefaults::default(),
             workflow_retry: RetryDefaults::default(),
             search_attributes: SearchAttributeLimits::default(),

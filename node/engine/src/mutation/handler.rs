@@ -179,4 +179,6 @@ handlers! {
     request_cancel_nexus_operation_execution::RequestCancelNexusOperationExecution(request)
     terminate_nexus_operation_execution::TerminateNexusOperationExecution(request)
     delete_nexus_operation_execution::DeleteNexusOperationExecution(request)
+    pause_workflow_execution::PauseWorkflowExecution { target, event }
+    unpause_workflow_execution::UnpauseWorkflowExecution { target, event }
 }

@@ -56,6 +56,10 @@ impl Handler for RespondWorkflowTaskCompleted<'_> {
         if !execution.is_started_by(token.claim) {
             return Err(task_not_found().into());
         }
+        if request.force_create_new_workflow_task {
+            let text = "Workflow is paused and force create new workflow task is not allowed.";
+            execution.check_not_paused(text)?;
+        }
         check_sequence(&request.commands)?;
         if is_heartbeat(request) && heartbeat_is_over(&execution) {
             return time_out_task(execution);

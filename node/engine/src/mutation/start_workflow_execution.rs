@@ -11,7 +11,7 @@ use crate::id::QueueKey;
 use crate::reply::{Fault, Refusal, Reply, Stop};
 use crate::rules::Rule;
 use crate::tables::{Namespace, Tables, WriteSet};
-use steadfast_proto::temporal::enums::v1::EventType;
+use steadfast_proto::temporal::enums::v1::{EventType, WorkflowExecutionStatus};
 use steadfast_proto::temporal::history::v1::WorkflowExecutionOptionsUpdatedEventAttributes;
 use steadfast_proto::temporal::workflowservice::v1::StartWorkflowExecutionRequest;
 
@@ -115,7 +115,11 @@ pub(super) fn started_reply(
         run_id: execution.run.run_id.clone(),
         first_execution_run_id: execution.run.first_execution_run_id.clone(),
         started,
-        status: execution.run.status,
+        // As in Temporal, a start does not report a pause.
+        status: match execution.run.is_paused() {
+            true => WorkflowExecutionStatus::Running.into(),
+            false => execution.run.status,
+        },
         eager_task: eager_task.map(Box::new),
         link: Some(execution.link_to_started(namespace)),
     }

@@ -80,12 +80,13 @@ impl Admission {
 /// Admits the update of a request to a run. The caller schedules a workflow task if there is none.
 ///
 /// # Errors
-/// Refused if the run is closed, is about to close, has a failing workflow task, or has too many
-/// updates.
+/// Refused if the run is closed or paused, is about to close, has a failing workflow task, or has too
+/// many updates.
 pub(super) fn admit(
     execution: &mut Execution<'_, '_>,
     request: &UpdateWorkflowExecutionRequest,
 ) -> Result<Admission, Stop> {
+    execution.check_not_paused("Workflow is paused. Cannot update the workflow.")?;
     let update = request.request.clone().unwrap_or_default();
     let update_id = update_id(&update).to_owned();
     if execution.update(&update_id)?.is_some() {

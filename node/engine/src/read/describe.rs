@@ -287,6 +287,11 @@ fn extended_info(
         original_start_time: Some(run.original_started_at.to_proto()),
         last_reset_time: is_reset_run.then(|| run.times.started_at.to_proto()),
         reset_run_id: run.reset_run_id.clone(),
+        pause_info: (run.added.pause.as_ref()).map(|pause| workflow::WorkflowExecutionPauseInfo {
+            identity: pause.identity.clone(),
+            paused_time: Some(Timestamp(pause.at).to_proto()),
+            reason: pause.reason.clone(),
+        }),
         request_id_infos,
         ..Default::default()
     }

@@ -184,6 +184,13 @@ pub fn nexus_limits(tables: &dyn Tables, namespace: &str) -> Result<NexusLimits,
     })
 }
 
+/// Returns whether operators can pause the workflows of the namespace with this name.
+pub fn allows_pause(tables: &dyn Tables, namespace: &str) -> Result<bool, Fault> {
+    with_config(tables, |config| {
+        Ok(config.resolved().limits_in(namespace).allows_pause)
+    })
+}
+
 /// Returns the limits of a namespace. Reads its name only if some namespace has its own limits.
 pub fn limits_by_number(tables: &dyn Tables, number: NamespaceNumber) -> Result<Limits, Fault> {
     with_config(tables, |config| {
@@ -202,6 +209,12 @@ pub fn span_setting(
     namespace: &str,
 ) -> Result<Option<crate::time::Span>, Fault> {
     let queue = None;
-    let value = setting_in(tables, key, &Scope { namespace, queue })?;
+    let setting = |key: &str| setting_in(tables, key, &Scope { namespace, queue });
+    // Temporal 1.32 has renamed the keys of callbacks.
+    let renamed = match key.strip_prefix("component.callbacks.") {
+        Some(rest) => setting(&format!("callback.{rest}"))?,
+        None => None,
+    };
+    let value = renamed.or(setting(key)?);
     Ok(value.as_ref().and_then(crate::limits::span_of))
 }

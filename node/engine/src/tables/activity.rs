@@ -126,7 +126,7 @@ pub struct ActivityFields {
     pub calls: Vec<u64>,
 }
 
-/// The pause of an activity. Tags must never be reused.
+/// The pause of an activity or a workflow. Tags must never be reused.
 #[derive(Clone, PartialEq, Eq, prost::Message)]
 pub struct PauseFields {
     /// In nanoseconds since 1970.

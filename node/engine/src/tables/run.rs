@@ -162,6 +162,9 @@ pub struct RunFields {
     /// Set if the run has had a callback.
     #[prost(message, optional, tag = "55")]
     pub callbacks: Option<super::CallbackTotals>,
+    /// Set from a pause until the unpause. A run that closes in between keeps it.
+    #[prost(message, optional, tag = "56")]
+    pub pause: Option<super::PauseFields>,
     /// Category and cause of the last of the failed workflow tasks that has an event.
     #[prost(string, repeated, tag = "11")]
     pub problem: Vec<String>,

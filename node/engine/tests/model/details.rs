@@ -29,6 +29,7 @@ pub(crate) fn payloads(text: &str) -> Option<Payloads> {
 
 impl Walk {
     pub(crate) fn add_details(&mut self, mutation: &mut Mutation) {
+        self.add_callbacks(mutation);
         match mutation {
             Mutation::StartWorkflowExecution(request) => self.add_to_start(request),
             Mutation::RespondWorkflowTaskCompleted { token, request } => {

@@ -11,6 +11,7 @@
 
 mod activities;
 mod batch;
+mod callbacks;
 mod commands;
 mod counts;
 mod damage;

@@ -36,6 +36,9 @@ impl Walk {
         if let Some(mutation) = self.nexus_mutation() {
             return mutation;
         }
+        if let Some(mutation) = self.callback_or_pause() {
+            return mutation;
+        }
         match self.draw(1_000) {
             0..=89 => self.start(),
             90..=119 => self.signal(),

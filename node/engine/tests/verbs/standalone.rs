@@ -10,12 +10,13 @@ use steadfast_engine::mutation::{
 use steadfast_engine::read;
 use steadfast_engine::time::Span;
 use steadfast_proto::temporal::activity::v1::{ActivityOptions, activity_execution_outcome::Value};
-use steadfast_proto::temporal::common::v1::{ActivityType, RetryPolicy};
+use steadfast_proto::temporal::common::v1::{ActivityType, OnConflictOptions, RetryPolicy};
 use steadfast_proto::temporal::enums::v1::PendingActivityState;
 use steadfast_proto::temporal::taskqueue::v1::TaskQueue;
 use steadfast_proto::temporal::workflowservice::v1 as wire;
 
-/// `start_activity ID queue= request= reuse= conflict= delay= attempts= first_retry=` and time-outs
+/// `start_activity ID queue= request= reuse= conflict= delay= attempts= first_retry= callback=
+/// [attach]` and time-outs
 pub(super) fn start(script: &mut Script, args: &Args) {
     let request = wire::StartActivityExecutionRequest {
         namespace: "default".to_owned(),
@@ -39,6 +40,12 @@ pub(super) fn start(script: &mut Script, args: &Args) {
             maximum_attempts: args.number("attempts"),
             initial_interval: args.span("first_retry"),
             ..RetryPolicy::default()
+        }),
+        completion_callbacks: super::callback::given(args),
+        on_conflict_options: args.has("attach").then_some(OnConflictOptions {
+            attach_request_id: true,
+            attach_completion_callbacks: true,
+            attach_links: true,
         }),
         ..wire::StartActivityExecutionRequest::default()
     };

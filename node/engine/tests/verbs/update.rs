@@ -18,7 +18,7 @@ use steadfast_proto::temporal::update::v1::{
 };
 use steadfast_proto::temporal::workflowservice::v1::UpdateWorkflowExecutionRequest;
 
-/// `update [ID] id= name= input= run= first_run=`
+/// `update [ID] id= name= input= run= first_run= callback= call=`. `call` is the request id.
 pub(super) fn update(script: &mut Script, args: &Args) {
     let request = Proto(update_request(args));
     if script
@@ -64,6 +64,8 @@ fn request(update_id: &str, args: &Args) -> Request {
             args: args.payloads("input"),
             header: None,
         }),
+        request_id: args.get_or("call", ""),
+        completion_callbacks: super::callback::given(args),
         ..Default::default()
     }
 }

@@ -2,6 +2,7 @@
 
 mod activity;
 mod batch;
+mod callback;
 mod child_text;
 mod commands;
 mod deployment;
@@ -92,6 +93,10 @@ fn step(script: &mut Script, args: &Args, below: &[String]) {
         "signal_with_start" => workflow::signal_with_start(script, args),
         "cancel" => workflow::cancel(script, args),
         "terminate" => workflow::terminate(script, args),
+        "pause" => workflow::pause(script, args),
+        "unpause" => workflow::unpause(script, args),
+        "callbacks" => callback::show(script, args),
+        "call_back" => callback::call(script, args),
         "reset" => workflow::reset(script, args),
         "delete" => workflow::delete(script, args),
         "update" => update::update(script, args),

@@ -7,6 +7,7 @@ use steadfast_engine::proto::Proto;
 use steadfast_proto::temporal::common::v1::{
     Priority, RetryPolicy, SearchAttributes, WorkflowExecution, WorkflowType,
 };
+use steadfast_proto::temporal::history::v1::WorkflowExecutionPausedEventAttributes;
 use steadfast_proto::temporal::taskqueue::v1::TaskQueue;
 use steadfast_proto::temporal::workflow::v1::OnConflictOptions;
 use steadfast_proto::temporal::workflowservice::v1 as wire;
@@ -20,7 +21,8 @@ pub(super) fn execution(args: &Args) -> Option<WorkflowExecution> {
 }
 
 /// `start [ID] queue= type= request= run_timeout= execution_timeout= task_timeout= reuse= conflict=
-/// cron= delay= attempts= first_retry= input= priority= attribute.NAME= [eager] [attach]`
+/// cron= delay= attempts= first_retry= input= priority= attribute.NAME= callback= [eager] [attach]
+/// [attach_links]`
 pub(super) fn start(script: &mut Script, args: &Args) {
     let request = start_request(script, args);
     let reply = script.apply(Mutation::StartWorkflowExecution(Proto(request)));
@@ -45,9 +47,13 @@ pub(super) fn start_request(script: &Script, args: &Args) -> wire::StartWorkflow
         workflow_start_delay: args.span("delay"),
         retry_policy: retry_policy(args),
         request_eager_execution: args.has("eager"),
-        on_conflict_options: args.has("attach").then(|| OnConflictOptions {
-            attach_request_id: true,
-            ..Default::default()
+        completion_callbacks: super::callback::given(args),
+        on_conflict_options: (args.has("attach") || args.has("attach_links")).then(|| {
+            OnConflictOptions {
+                attach_request_id: args.has("attach"),
+                attach_completion_callbacks: args.has("attach"),
+                attach_links: args.has("attach_links"),
+            }
         }),
         priority: args.get("priority").map(|key| Priority {
             priority_key: key.parse().unwrap(),
@@ -216,6 +222,32 @@ pub(super) fn reset(script: &mut Script, args: &Args) {
         let nth = runs.iter().position(|run| run.run_id == run_id);
         script.say(format!("run {}", nth.map_or(0, |before| before + 1)));
     }
+}
+
+fn target(args: &Args) -> ExecutionTarget {
+    ExecutionTarget {
+        namespace: "default".to_owned(),
+        workflow_id: args.name_or("wf"),
+        run_id: String::new(),
+    }
+}
+
+/// `pause [ID] request= reason=`
+pub(super) fn pause(script: &mut Script, args: &Args) {
+    let target = target(args);
+    let event = Proto(WorkflowExecutionPausedEventAttributes {
+        identity: "operator".to_owned(),
+        reason: args.get_or("reason", ""),
+        request_id: request_id(script, args),
+    });
+    script.apply(Mutation::PauseWorkflowExecution { target, event });
+}
+
+/// `unpause [ID]`
+pub(super) fn unpause(script: &mut Script, args: &Args) {
+    let target = target(args);
+    let event = Proto::default();
+    script.apply(Mutation::UnpauseWorkflowExecution { target, event });
 }
 
 /// `delete [ID]`: deletes all slices.

@@ -3,6 +3,7 @@
 #![cfg(test)]
 
 mod api_keys;
+mod callbacks;
 mod chains;
 mod children;
 mod command_lengths;

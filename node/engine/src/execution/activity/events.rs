@@ -38,6 +38,10 @@ impl<'tables> Owner<'tables> for Execution<'_, 'tables> {
         self.is_open() && self.run.quarantined.is_empty()
     }
 
+    fn is_paused(&self) -> bool {
+        self.run.is_paused()
+    }
+
     fn priority(&self) -> Option<&Priority> {
         self.run.priority.as_deref()
     }

@@ -83,6 +83,32 @@ impl Execution<'_, '_> {
         self.count_attempt(&task);
     }
 
+    /// Fails a task that no worker has yet, because the workflow is paused.
+    pub(in crate::execution) fn fail_waiting_task_for_pause(&mut self) {
+        if self.has_started_workflow_task() {
+            return;
+        }
+        self.make_speculative_ordinary();
+        let Some(task) = self.end_task() else {
+            return;
+        };
+        self.set
+            .record_transition(&table::FAILED_BY_PAUSE, task.state_name());
+        if task.kind == WorkflowTaskKind::Normal {
+            let cause = WorkflowTaskFailedCause::WorkflowPauseRequestedBeforeTaskStarted;
+            self.add_event(Attributes::WorkflowTaskFailedEventAttributes(
+                WorkflowTaskFailedEventAttributes {
+                    scheduled_event_id: task.scheduled_event_id,
+                    cause: cause.into(),
+                    identity: HISTORY_SERVICE.to_owned(),
+                    ..WorkflowTaskFailedEventAttributes::default()
+                },
+            ));
+        }
+        self.run.sticky = None;
+        self.run.workflow_task_attempt = 1;
+    }
+
     /// Times out a task that is started or waits in its queue.
     pub(crate) fn time_out_workflow_task(&mut self, timeout: TimeoutType) {
         let Some(mut task) = self.end_task() else {

@@ -1,0 +1,167 @@
+//! Callbacks and pauses at their limits.
+
+use crate::story::{command, complete_workflow, seconds, start_request};
+use crate::world::World;
+use prost::Message;
+use steadfast_engine::mutation::ExecutionTarget;
+use steadfast_engine::proto::Proto;
+use steadfast_engine::read::describe::workflow_execution;
+use steadfast_engine::tables::Record;
+use steadfast_engine::{Mutation, Refusal, Reply};
+use steadfast_proto::temporal::command::v1::ScheduleActivityTaskCommandAttributes;
+use steadfast_proto::temporal::command::v1::command::Attributes;
+use steadfast_proto::temporal::common::v1::callback::{Nexus, Variant};
+use steadfast_proto::temporal::common::v1::{ActivityType, Callback};
+use steadfast_proto::temporal::enums::v1::{CallbackState, CommandType, WorkflowIdConflictPolicy};
+use steadfast_proto::temporal::taskqueue::v1::TaskQueue;
+use steadfast_proto::temporal::workflow::v1::OnConflictOptions;
+
+/// Returns a callback with this many encoded bytes, 200 to 16,000.
+fn callback(bytes: usize) -> Callback {
+    let url = "x".repeat(bytes - 6);
+    let callback = Callback {
+        variant: Some(Variant::Nexus(Nexus {
+            url,
+            ..Nexus::default()
+        })),
+        ..Callback::default()
+    };
+    assert_eq!(callback.encoded_len(), bytes);
+    callback
+}
+
+fn attach(world: &mut World, request_id: &str, callbacks: Vec<Callback>) -> Result<Reply, Refusal> {
+    let mut request = start_request();
+    request.request_id = request_id.into();
+    request.completion_callbacks = callbacks;
+    request.workflow_id_conflict_policy = WorkflowIdConflictPolicy::UseExisting.into();
+    request.on_conflict_options = Some(OnConflictOptions {
+        attach_request_id: true,
+        attach_completion_callbacks: true,
+        attach_links: false,
+    });
+    world.call(Mutation::StartWorkflowExecution(Proto(request)))
+}
+
+fn count(world: &World, is_kind: impl Fn(&Record) -> bool) -> usize {
+    world.memory.0.values().filter(|it| is_kind(it)).count()
+}
+
+#[test]
+fn the_most_callbacks_follow_a_chain_and_are_all_scheduled_by_one_close() {
+    let mut world = World::without_checks();
+    attach(&mut world, "a", vec![callback(1_048); 1_999]).unwrap();
+    attach(&mut world, "b", vec![callback(1_048)]).unwrap();
+    assert_eq!(
+        attach(&mut world, "c", vec![callback(200)])
+            .unwrap_err()
+            .to_string(),
+        "cannot attach more than 2000 callbacks to a workflow (2000 callbacks already attached)"
+    );
+    let next = Attributes::ContinueAsNewWorkflowExecutionCommandAttributes(Default::default());
+    let task = world.task("q");
+    let commands = vec![command(CommandType::ContinueAsNewWorkflowExecution, next)];
+    world.complete(&task.token, commands).unwrap();
+    world.fire();
+    let task = world.task("q");
+    world
+        .complete(&task.token, vec![complete_workflow()])
+        .unwrap();
+    world.check();
+    assert_eq!(
+        count(&world, |it| matches!(it, Record::ReadyCall(_))),
+        2_000
+    );
+    let last = world.runs().pop().unwrap();
+    let described = workflow_execution(&world.memory, &last, String::new()).unwrap();
+    let shown = described.callbacks.iter();
+    let scheduled = shown.filter(|it| it.state() == CallbackState::Scheduled);
+    assert_eq!(scheduled.count(), 2_000);
+    assert!(described.encoded_len() < 3 * 1024 * 1024);
+}
+
+#[test]
+fn the_callbacks_of_a_run_have_two_mebibytes_at_most() {
+    let mut world = World::without_checks();
+    attach(&mut world, "a", vec![callback(8_192); 255]).unwrap();
+    let refused = attach(&mut world, "b", vec![callback(8_193)]).unwrap_err();
+    assert!(
+        refused.to_string().contains("more than 2097152 bytes"),
+        "{refused}"
+    );
+    attach(&mut world, "c", vec![callback(8_192)]).unwrap();
+    world.check();
+}
+
+#[test]
+fn engine_version_2_refuses_callbacks_and_pauses() {
+    let mut world = World::of_engine_version(2);
+    let refused = attach(&mut world, "a", vec![callback(200)]);
+    assert!(
+        matches!(refused, Err(Refusal::Unimplemented(_))),
+        "{refused:?}"
+    );
+    world.start();
+    let (target, event) = (target(), Proto::default());
+    let refused = world.call(Mutation::PauseWorkflowExecution { target, event });
+    assert!(
+        refused
+            .unwrap_err()
+            .to_string()
+            .ends_with("needs engine version 3")
+    );
+}
+
+fn target() -> ExecutionTarget {
+    ExecutionTarget {
+        namespace: "default".into(),
+        workflow_id: "main".into(),
+        run_id: String::new(),
+    }
+}
+
+#[test]
+fn an_unpause_queues_more_activities_than_its_budget_allows() {
+    let mut world = World::without_checks();
+    world.start();
+    let task = world.task("q");
+    let (paused, event) = (target(), Proto::default());
+    world
+        .call(Mutation::PauseWorkflowExecution {
+            target: paused,
+            event,
+        })
+        .unwrap();
+    let schedule = |number: u32| {
+        let attributes = ScheduleActivityTaskCommandAttributes {
+            activity_id: number.to_string(),
+            activity_type: Some(ActivityType { name: "A".into() }),
+            task_queue: Some(TaskQueue {
+                name: "q".into(),
+                ..Default::default()
+            }),
+            start_to_close_timeout: seconds(10),
+            request_eager_execution: true,
+            ..Default::default()
+        };
+        let attributes = Attributes::ScheduleActivityTaskCommandAttributes(attributes);
+        command(CommandType::ScheduleActivityTask, attributes)
+    };
+    world
+        .complete(&task.token, (0..2_000).map(schedule).collect())
+        .unwrap();
+    let queued = |world: &World| count(world, |it| matches!(it, Record::QueueTask(_)));
+    assert_eq!(queued(&world), 0);
+    let (key, value) = ("history.mutationBudget".into(), Some("20000".into()));
+    world.call(Mutation::SetConfig { key, value }).unwrap();
+    let (target, event) = (target(), Proto::default());
+    world
+        .call(Mutation::UnpauseWorkflowExecution { target, event })
+        .unwrap();
+    assert!(queued(&world) < 2_000);
+    while world.next_due().is_some() {
+        world.fire();
+    }
+    world.check();
+    assert_eq!(queued(&world), 2_001);
+}

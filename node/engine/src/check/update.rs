@@ -60,7 +60,7 @@ pub(super) fn check(tables: &dyn Tables, run: &Run, report: &mut Report) -> Resu
     report.require(run.close.is_none() || open.is_empty(), || {
         format!("{}: a closed run has open updates", name())
     });
-    let has_task = run.workflow_task.is_some() || run.first_task_pending;
+    let has_task = run.workflow_task.is_some() || run.first_task_pending || run.is_paused();
     for (update_id, update) in &updates {
         let name = || format!("{}: update {update_id}", name());
         let should_be_open = run.close.is_none() && !is_completed(update);

@@ -14,6 +14,7 @@ mod fairness;
 mod limits;
 mod long_history;
 mod memory;
+mod nexus;
 mod quarantine;
 mod record_cost;
 mod repeats;

@@ -128,6 +128,7 @@ async fn run(seed: u64, engine_version: Option<u32>) {
     }
     nodes.assert_sound().await;
 
+    tallies.retain(|_, tally| engine_version.is_none() || !tally.needs_newer_engine());
     tallies.retain(|rpc, tally| !ALWAYS_REFUSED.contains(rpc) && !tally.is_mostly_valid());
     assert!(
         tallies.is_empty(),

@@ -58,6 +58,11 @@ impl Tally {
         self.refusal = self.refusal.take().or(other.refusal);
     }
 
+    pub(crate) fn needs_newer_engine(&self) -> bool {
+        let mut refusals = self.refusal.iter();
+        refusals.any(|text| text.contains("needs engine version"))
+    }
+
     pub(crate) fn is_mostly_valid(&self) -> bool {
         self.succeeded > 0 && 2 * self.valid > self.sent
     }

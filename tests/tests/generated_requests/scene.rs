@@ -11,7 +11,10 @@ use std::convert::Infallible;
 use steadfast_proto::temporal::command::v1::{self as command, Command, command::Attributes};
 use steadfast_proto::temporal::common::v1::{ActivityType, RetryPolicy, WorkflowExecution};
 use steadfast_proto::temporal::enums::v1::{CommandType, IndexedValueType};
-use steadfast_proto::temporal::operatorservice::{self, v1::AddSearchAttributesRequest};
+use steadfast_proto::temporal::operatorservice::{
+    self,
+    v1::{AddSearchAttributesRequest, CreateNexusEndpointResponse},
+};
 use steadfast_proto::temporal::protocol::v1 as protocol;
 use steadfast_proto::temporal::taskqueue::v1::TaskQueue;
 use steadfast_proto::temporal::update::v1::Acceptance;
@@ -84,7 +87,10 @@ impl Scene {
         if rpc.is("StartWorkflow StartActivity Create Register Multi") {
             return Ok(());
         }
-        if rpc.has("schedule_id") {
+        if rpc.is("NexusEndpoint") {
+            let created: CreateNexusEndpointResponse = self.call("CreateNexusEndpoint", ()).await?;
+            self.names.id = created.endpoint.unwrap_or_default().id;
+        } else if rpc.has("schedule_id") {
             self.send("CreateSchedule").await?;
         } else if self.names.standalone {
             self.send("StartActivityExecution").await?;

@@ -27,7 +27,8 @@ pub(crate) enum Usual {
 const RULES: &[(Usual, &str)] = &[
     (
         Usual::Unset,
-        "next_page_token long_poll_token conflict_token first_execution_run_id namespace_id \
+        "EndpointTarget.external ListNexusEndpointsRequest.name \
+         next_page_token long_poll_token conflict_token first_execution_run_id namespace_id \
          DescribeNamespaceRequest.id clusters active_cluster_name is_global_namespace \
          history_archival_uri visibility_archival_uri replication_config delete_bad_binary \
          promote_namespace custom_search_attribute_aliases cron_schedule workflow_start_delay \
@@ -42,7 +43,8 @@ const RULES: &[(Usual, &str)] = &[
     ),
     (
         Usual::Required,
-        "execution workflow_execution executions workflow_type activity_type task_queue request \
+        "EndpointSpec.target DeleteNexusEndpointRequest.version \
+         execution workflow_execution executions workflow_type activity_type task_queue request \
          meta Request.input update_ref wait_policy QueryWorkflowRequest.query schedule spec action \
          patch interval activity_options update_mask workflow_execution_options options commands \
          failure body outcome accepted_request rejected_request metadata value fields operations \
@@ -53,7 +55,7 @@ const RULES: &[(Usual, &str)] = &[
     ),
     (
         Usual::Fresh,
-        "request_id key Message.id StartTimerCommandAttributes.timer_id Meta.update_id \
+        "EndpointSpec.name request_id key Message.id StartTimerCommandAttributes.timer_id Meta.update_id \
          ScheduleActivityTaskCommandAttributes.activity_id protocol_instance_id build_id \
          StartChildWorkflowExecutionCommandAttributes.workflow_id fairness_key binary_checksum \
          NewWorkflowExecutionInfo.workflow_id sticky_task_queue unset_fairness_weight_overrides",
@@ -63,7 +65,8 @@ const RULES: &[(Usual, &str)] = &[
     (Usual::TaskToken, "task_token"),
     (
         Usual::Number(1),
-        "return_new_workflow_task force_create_new_workflow_task match_all completed_type \
+        "UpdateNexusEndpointRequest.version \
+         return_new_workflow_task force_create_new_workflow_task match_all completed_type \
          result_type Range.* phase jitter initial_interval next_retry_delay Execution.type",
     ),
     (

@@ -76,7 +76,8 @@ pub(super) fn apply(
         start_to_close_timeout: attributes.start_to_close_timeout.map(capped),
         nexus_header,
         workflow_task_completed_event_id: completion.completed_event_id,
-        request_id: uuid_text(&execution.set.draw()),
+        // It lets a handler complete this operation, and must not lead to those of other handlers.
+        request_id: uuid_text(&execution.set.draw_secret()),
     };
     let mut pending = operation_of(0, execution.set.now, &scheduled);
     let event = Attributes::NexusOperationScheduledEventAttributes(scheduled);

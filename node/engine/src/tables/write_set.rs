@@ -200,6 +200,13 @@ impl<'tables> WriteSet<'tables> {
         bytes
     }
 
+    /// As [`WriteSet::draw`], but the bytes tell nothing about the other draws of the mutation.
+    pub(crate) fn draw_secret(&mut self) -> [u8; 16] {
+        let hash = ring::digest::digest(&ring::digest::SHA256, &self.draw());
+        let half = hash.as_ref().first_chunk();
+        *half.expect("SHA-256 has 32 bytes")
+    }
+
     /// Returns the record under a key, with the changes of this mutation.
     pub fn get(&self, key: &[u8]) -> Result<Option<Arc<Record>>, Fault> {
         self.check_capacity()?;

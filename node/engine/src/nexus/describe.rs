@@ -63,7 +63,7 @@ fn cancellation_info(cancel: &NexusCancel) -> NexusOperationCancellationInfo {
         NexusCallState::Failed => CancellationState::Failed,
     };
     NexusOperationCancellationInfo {
-        requested_time: Some(cancel.requested_at.to_proto()),
+        requested_time: cancel.requested_at.map(Timestamp::to_proto),
         state: state.into(),
         attempt: call.attempts,
         last_attempt_complete_time: call.last_finished_at.map(Timestamp::to_proto),

@@ -52,20 +52,19 @@ impl NexusOperation {
         self.started_at = Some(at);
         self.token = token;
         if let Some(cancel) = &mut self.cancel {
-            cancel.call.state = NexusCallState::Ready;
+            cancel.begin(at);
         }
     }
 
     pub(crate) fn note_cancel_request(&mut self, requested_event_id: i64, at: Timestamp) {
-        let mut call = NexusCall::default();
-        if self.started_at.is_some() {
-            call.state = NexusCallState::Ready;
-        }
-        self.cancel = Some(NexusCancel {
-            requested_at: at,
+        let cancel = self.cancel.insert(NexusCancel {
+            requested_at: None,
             requested_event_id,
-            call,
+            call: NexusCall::default(),
         });
+        if self.started_at.is_some() {
+            cancel.begin(at);
+        }
     }
 
     pub(crate) fn note_cancel_answer(&mut self, failure: Option<&Failure>, at: Timestamp) {
@@ -83,6 +82,13 @@ impl NexusOperation {
             (Some(_), Some(cancel)) => &mut cancel.call,
             (Some(_), None) | (None, _) => &mut self.start,
         }
+    }
+}
+
+impl NexusCancel {
+    fn begin(&mut self, at: Timestamp) {
+        self.requested_at = Some(at);
+        self.call.state = NexusCallState::Ready;
     }
 }
 

@@ -8,7 +8,7 @@ use super::reset_too_large;
 use crate::event::{Attributes, NewEvent};
 use crate::nexus::{operation, stored};
 use crate::reply::{Fault, Stop};
-use crate::tables::{NexusCallState, NexusOperation};
+use crate::tables::NexusOperation;
 use crate::time::Timestamp;
 use std::collections::BTreeMap;
 use steadfast_proto::temporal::common::v1::Link;
@@ -28,9 +28,18 @@ impl PendingOperations {
             operation.note_cancel_request(id, at);
         } else if let Some(ended) = ended_operation(event) {
             self.0.remove(&ended);
-        } else if let Some(operation) = answered_operation(event).and_then(|id| self.0.get_mut(&id))
+        } else if let Attributes::NexusOperationStartedEventAttributes(started) = event
+            && let Some(operation) = self.0.get_mut(&started.scheduled_event_id)
         {
-            note_answer(operation, at, event);
+            operation.note_started(started.operation_token.clone(), at);
+        } else if let Attributes::NexusOperationCancelRequestCompletedEventAttributes(taken) = event
+            && let Some(operation) = self.0.get_mut(&taken.scheduled_event_id)
+        {
+            operation.note_cancel_answer(None, at);
+        } else if let Attributes::NexusOperationCancelRequestFailedEventAttributes(failed) = event
+            && let Some(operation) = self.0.get_mut(&failed.scheduled_event_id)
+        {
+            operation.note_cancel_answer(Some(&failed.failure.clone().unwrap_or_default()), at);
         }
     }
 }
@@ -50,75 +59,37 @@ impl Execution<'_, '_> {
         Ok(())
     }
 
-    /// Applies a later event of the base again, if it answers or ends an operation of this run.
+    /// Applies a later event of the base again, if it starts or ends an operation of this run. As in
+    /// Temporal, a cancel request is sent again instead.
     pub(super) fn reapply_nexus_event(
         &mut self,
         event: Attributes,
         links: Vec<Link>,
     ) -> Result<(), Fault> {
-        let (run, ended) = (self.run.run.clone(), ended_operation(&event));
-        let Some(id) = ended.or_else(|| answered_operation(&event)) else {
+        let run = self.run.run.clone();
+        let Some(id) = started_or_ended_operation(&event) else {
             return Ok(());
         };
-        let Some(before) = stored::get(self.set, &run, id)? else {
+        let Some(mut operation) = stored::get(self.set, &run, id)? else {
             return Ok(());
         };
-        let mut after = before.clone();
-        if ended.is_none() && !note_answer(&mut after, self.set.now, &event) {
-            return Ok(());
-        }
-        stored::disarm(self.set, &run, &before);
-        let mut event = NewEvent::from(event).with_links(links);
-        if ended.is_some() {
-            stored::delete(self.set, &run, &before);
-            self.run.added.pending_nexus_operations -= 1;
+        stored::disarm(self.set, &run, &operation);
+        if let Attributes::NexusOperationStartedEventAttributes(started) = &event {
+            operation.note_started(started.operation_token.clone(), self.set.now);
+            stored::put(self.set, &run, operation);
         } else {
-            // Only the answers to a cancel request come after the start.
-            event.worker_may_ignore = before.started_at.is_some();
-            stored::put(self.set, &run, after);
+            stored::delete(self.set, &run, &operation);
+            self.run.added.pending_nexus_operations -= 1;
         }
-        self.add_event(event);
+        self.add_event(NewEvent::from(event).with_links(links));
         Ok(())
     }
 }
 
-/// Returns whether a handler's answer or a time-out has caused an event.
-pub(super) fn is_nexus_answer(event: &Attributes) -> bool {
-    ended_operation(event).is_some() || answered_operation(event).is_some()
-}
-
-/// Returns the scheduled event id in an answer that leaves its operation pending.
-fn answered_operation(event: &Attributes) -> Option<i64> {
-    match event {
-        Attributes::NexusOperationStartedEventAttributes(it) => Some(it.scheduled_event_id),
-        Attributes::NexusOperationCancelRequestCompletedEventAttributes(it) => {
-            Some(it.scheduled_event_id)
-        }
-        Attributes::NexusOperationCancelRequestFailedEventAttributes(it) => {
-            Some(it.scheduled_event_id)
-        }
-        _ => None,
+/// Returns the scheduled event id of the operation that an event starts or ends.
+pub(super) fn started_or_ended_operation(event: &Attributes) -> Option<i64> {
+    if let Attributes::NexusOperationStartedEventAttributes(started) = event {
+        return Some(started.scheduled_event_id);
     }
-}
-
-/// Applies such an answer. Returns false if the operation does not wait for it.
-fn note_answer(operation: &mut NexusOperation, at: Timestamp, event: &Attributes) -> bool {
-    let cancel = operation.cancel.as_ref();
-    let is_asked = cancel.is_some_and(|cancel| cancel.call.state == NexusCallState::Ready);
-    match event {
-        Attributes::NexusOperationStartedEventAttributes(started)
-            if operation.started_at.is_none() =>
-        {
-            operation.note_started(started.operation_token.clone(), at);
-        }
-        Attributes::NexusOperationCancelRequestCompletedEventAttributes(_) if is_asked => {
-            operation.note_cancel_answer(None, at);
-        }
-        Attributes::NexusOperationCancelRequestFailedEventAttributes(failed) if is_asked => {
-            let failure = failed.failure.clone().unwrap_or_default();
-            operation.note_cancel_answer(Some(&failure), at);
-        }
-        _ => return false,
-    }
-    true
+    ended_operation(event)
 }

@@ -2,7 +2,7 @@
 //! workflow's code. Events of the runs that the base continued as are included.
 
 use super::super::{Execution, updates_to_reapply};
-use super::nexus::is_nexus_answer;
+use super::nexus::started_or_ended_operation;
 use super::reset_too_large;
 use crate::event::{Attributes, NewEvent};
 use crate::mutation::update_workflow_execution_options::replay as replay_options;
@@ -192,7 +192,7 @@ impl Execution<'_, '_> {
                 let event_id = self.add_event(again);
                 self.remember_request(&request_id, event_type, event_id);
             }
-            Some(answer) if is_nexus_answer(&answer) => {
+            Some(answer) if started_or_ended_operation(&answer).is_some() => {
                 if of_base && !reapply.excludes(Exclude::Nexus) {
                     self.reapply_nexus_event(answer, event.links)?;
                 }

@@ -146,7 +146,7 @@ impl TimeSkipping {
                 continue;
             }
             if let Some(load) = look_twice(|| shard.load().ok().filter(|load| !load.busy)).await
-                && let Some(work) = work::find(shard, &mut queues, self.now()).await?
+                && let Some(work) = work::find(shard, &mut queues).await?
                 && shard.load()? == load
                 && self.advance(&load, &work)
             {

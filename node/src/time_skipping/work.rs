@@ -4,8 +4,8 @@
 use crate::shard::{Shard, View};
 use std::collections::BTreeMap;
 use std::time::Duration;
-use steadfast_engine::id::{QueueKey, TaskKind};
-use steadfast_engine::outgoing::{self, CallRef, Target};
+use steadfast_engine::id::QueueKey;
+use steadfast_engine::outgoing::{self, CallRef};
 use steadfast_engine::tables::keys::{activity_key, due_prefix, due_time, prefix_end, run_key};
 use steadfast_engine::tables::{ActivityState, Due, DueKind, WorkflowTaskPhase};
 use steadfast_engine::{Fault, Record, Tables, Timestamp, resume};
@@ -33,8 +33,7 @@ pub(super) struct Work {
 #[derive(Debug, Default)]
 pub(super) struct Queues {
     with_tasks: BTreeMap<QueueKey, Instant>,
-    /// Outgoing calls, each with the number of its finished attempts.
-    calls: BTreeMap<(CallRef, i32), Instant>,
+    calls: BTreeMap<CallRef, Instant>,
 }
 
 impl Queues {
@@ -52,41 +51,29 @@ impl Queues {
         Ok(expects)
     }
 
-    /// Returns whether an outgoing call is under way, or waits for a worker that may come.
-    fn expect_answer(&mut self, shard: &Shard, view: &View, now: Timestamp) -> Result<bool, Fault> {
+    /// Returns whether an outgoing call is in flight, or waits for a worker that may come.
+    fn expect_handler(&mut self, shard: &Shard, view: &View) -> Result<bool, Fault> {
         let before = std::mem::take(&mut self.calls);
-        let (mut expects, mut after) = (false, None);
+        let mut after = None;
         while let Some(destination) = outgoing::next_destination(view, after)? {
-            after = Some(destination);
             for ready in outgoing::ready_calls(view, destination, None, CALLS_MAX)? {
-                let Some(call) = outgoing::load(view, &ready.call, now)? else {
-                    continue;
-                };
-                let attempt = (ready.call, call.attempt);
-                let since = before.get(&attempt).copied().unwrap_or_else(Instant::now);
-                self.calls.insert(attempt, since);
-                expects |= since.elapsed() < WORKER_WAIT;
-                if let Target::Worker { namespace, queue } = call.target {
-                    let queue = QueueKey::new(namespace, TaskKind::Nexus, &queue);
-                    let polled =
-                        shard.as_leader(|it| it.matching.polled_within(&queue, WORKER_WAIT));
-                    expects |= polled == Some(true);
-                }
+                let since = before.get(&ready.call).copied();
+                self.calls
+                    .insert(ready.call, since.unwrap_or_else(Instant::now));
             }
+            after = Some(destination);
         }
-        Ok(expects)
+        let is_in_flight = shard.as_leader(|it| it.calls.counts().in_flight > 0);
+        let is_new = |since: &Instant| since.elapsed() < WORKER_WAIT;
+        Ok(is_in_flight == Some(true) || self.calls.values().any(is_new))
     }
 }
 
-/// Returns `None` if a workflow task runs, a task waits for a worker, or a call is under way.
-pub(super) async fn find(
-    shard: &Shard,
-    queues: &mut Queues,
-    now: Timestamp,
-) -> Result<Option<Work>, Fault> {
+/// Returns `None` if a workflow task runs, or a task or a call waits for a worker.
+pub(super) async fn find(shard: &Shard, queues: &mut Queues) -> Result<Option<Work>, Fault> {
     let view = shard.view();
-    let expects_answer = queues.expect_answer(shard, &view, now)?;
-    if queues.expect_worker(shard, &view)? || expects_answer {
+    let expects_handler = queues.expect_handler(shard, &view)?;
+    if queues.expect_worker(shard, &view)? || expects_handler {
         return Ok(None);
     }
     let (mut work, mut from) = (Work::default(), due_prefix());

@@ -10,7 +10,10 @@ import uuid
 from datetime import datetime, timedelta, timezone
 from typing import Any
 
+import nexusrpc.handler
 from temporalio import activity, workflow
+from temporalio.api.nexus.v1 import EndpointSpec, EndpointTarget
+from temporalio.api.operatorservice.v1 import CreateNexusEndpointRequest
 from temporalio.api.testservice.v1 import SleepRequest, UnlockTimeSkippingRequest
 from temporalio.client import WorkflowFailureError, WorkflowHandle
 from temporalio.common import RetryPolicy, SearchAttributeKey, SearchAttributePair, TypedSearchAttributes
@@ -76,6 +79,26 @@ class Waits:
         self.is_released = True
 
 
+@nexusrpc.handler.service_handler
+class Desk:
+    def __init__(self) -> None:
+        self.began, self.may_end = asyncio.Event(), asyncio.Event()
+
+    @nexusrpc.handler.sync_operation
+    async def ask(self, _: nexusrpc.handler.StartOperationContext, question: str) -> str:
+        self.began.set()
+        await self.may_end.wait()
+        return f"{question} yes"
+
+
+@workflow.defn
+class Asks:
+    @workflow.run
+    async def run(self) -> str:
+        desk = workflow.create_nexus_client(service=Desk, endpoint="desk")
+        return await desk.execute_operation(Desk.ask, "open?", schedule_to_close_timeout=DAY)
+
+
 class Local(unittest.IsolatedAsyncioTestCase):
     async def test_namespace_and_search_attribute_serve_the_first_workflow(self) -> None:
         key = SearchAttributeKey.for_keyword_list("Tags")
@@ -100,7 +123,7 @@ class TimeSkipping(unittest.IsolatedAsyncioTestCase):
         running = Worker(
             self.env.client,
             task_queue="tests",
-            workflows=[Subscription, Race, Waits],
+            workflows=[Subscription, Race, Waits, Asks],
             activities=[self.charge, self.slow, self.sleeps],
             workflow_runner=UnsandboxedWorkflowRunner(),
         )
@@ -180,6 +203,19 @@ class TimeSkipping(unittest.IsolatedAsyncioTestCase):
         await self.assert_waits(result)
         async with worker(self.env.client, "late"):
             self.assertEqual(await result, "Hello, Ada!")
+
+    async def test_a_nexus_call_holds_the_clock(self) -> None:
+        client, desk = self.env.client, Desk()
+        target = EndpointTarget(worker=EndpointTarget.Worker(namespace=client.namespace, task_queue="desk"))
+        request = CreateNexusEndpointRequest(spec=EndpointSpec(name="desk", target=target))
+        await client.operator_service.create_nexus_endpoint(request)
+        result = asyncio.create_task((await self.start("Asks")).result())
+        await self.assert_waits(result)
+        async with Worker(client, task_queue="desk", nexus_service_handlers=[desk]):
+            await desk.began.wait()
+            await self.assert_waits(result)
+            desk.may_end.set()
+            self.assertEqual(await result, "open? yes")
 
     async def test_a_forgotten_workflow_does_not_hold_the_clock_for_ever(self) -> None:
         await self.start("Waits", task_queue="without a worker")

@@ -63,7 +63,9 @@ fn cancellation_info(cancel: &NexusCancel) -> NexusOperationCancellationInfo {
         NexusCallState::Failed => CancellationState::Failed,
     };
     NexusOperationCancellationInfo {
-        requested_time: cancel.requested_at.map(Timestamp::to_proto),
+        // Temporal shows an empty description while the request waits for the token.
+        requested_time: (call.state != NexusCallState::Waiting)
+            .then(|| cancel.requested_at.to_proto()),
         state: state.into(),
         attempt: call.attempts,
         last_attempt_complete_time: call.last_finished_at.map(Timestamp::to_proto),

@@ -52,19 +52,20 @@ impl NexusOperation {
         self.started_at = Some(at);
         self.token = token;
         if let Some(cancel) = &mut self.cancel {
-            cancel.begin(at);
+            cancel.call.state = NexusCallState::Ready;
         }
     }
 
     pub(crate) fn note_cancel_request(&mut self, requested_event_id: i64, at: Timestamp) {
-        let cancel = self.cancel.insert(NexusCancel {
-            requested_at: None,
-            requested_event_id,
-            call: NexusCall::default(),
-        });
+        let mut call = NexusCall::default();
         if self.started_at.is_some() {
-            cancel.begin(at);
+            call.state = NexusCallState::Ready;
         }
+        self.cancel = Some(NexusCancel {
+            requested_at: at,
+            requested_event_id,
+            call,
+        });
     }
 
     pub(crate) fn note_cancel_answer(&mut self, failure: Option<&Failure>, at: Timestamp) {
@@ -82,13 +83,6 @@ impl NexusOperation {
             (Some(_), Some(cancel)) => &mut cancel.call,
             (Some(_), None) | (None, _) => &mut self.start,
         }
-    }
-}
-
-impl NexusCancel {
-    fn begin(&mut self, at: Timestamp) {
-        self.requested_at = Some(at);
-        self.call.state = NexusCallState::Ready;
     }
 }
 

@@ -141,7 +141,7 @@ pub fn execution_info(
     quarantine::describe(&run.quarantined, &mut attributes.indexed_fields);
     let cancel = pending.cancellation_info.zip(operation.cancel.as_ref());
     let cancellation_info = cancel.map(|(info, cancel)| NexusOperationExecutionCancellationInfo {
-        requested_time: info.requested_time,
+        requested_time: Some(cancel.requested_at.to_proto()),
         state: info.state,
         attempt: attempt(&cancel.call),
         last_attempt_complete_time: info.last_attempt_complete_time,

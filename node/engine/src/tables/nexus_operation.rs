@@ -51,8 +51,7 @@ impl NexusOperation {
 /// The caller's request to cancel an operation.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub struct NexusCancel {
-    /// When the request could go out; `None` before the operation has started.
-    pub requested_at: Option<Timestamp>,
+    pub requested_at: Timestamp,
     pub requested_event_id: i64,
     pub call: NexusCall,
 }

@@ -118,6 +118,11 @@ impl Walk {
         let Some(call) = outgoing::load(&self.memory, &ready.call, self.now).unwrap() else {
             return Some(Mutation::DropCall(ready));
         };
+        if self.chance(2) {
+            // The next look at this call drops it.
+            let (run, reason) = (ready.call.run, "a bug".to_owned());
+            return Some(Mutation::QuarantineRun { run, reason });
+        }
         let (failure, links) = (Proto(Failure::default()), Vec::new());
         let outcome = match (self.draw(10), ready.call.kind) {
             (0..=3, _) => CallOutcome::Error {

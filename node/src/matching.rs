@@ -5,7 +5,11 @@
 //! poll while a proposal is under way that may give it a task. The proposal is either another mutation, with
 //! the poll as a hint, or a claim for this poll. Afterwards the poll gets its answer, or returns to the head of
 //! the line. A held poll is in no line, so that two proposals never get the same poll.
+//!
+//! The polls of all versions of a queue share its line, and with it the rate limit. Each poll gets tasks only from
+//! the list of its version.
 
+mod claims;
 mod direct;
 mod fair_claims;
 mod fairness;
@@ -15,6 +19,7 @@ mod line;
 mod pollers;
 mod rates;
 
+pub(crate) use claims::{BacklogScan, Claim};
 pub use direct::DirectTask;
 pub(crate) use fairness::FairnessSettings;
 pub(crate) use pollers::RecentPollers;
@@ -29,8 +34,11 @@ use parking_lot::{Mutex, MutexGuard};
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 use steadfast_engine::Timestamp;
+use steadfast_engine::deployment::VersionId;
 use steadfast_engine::effect::AssignedTask;
-use steadfast_engine::id::{PollId, QueueKey, Reservation, TaskKind, WorkerVersion};
+use steadfast_engine::id::{PollId, QueueKey, Reservation, WorkerVersion};
+use steadfast_engine::routing::poller_version;
+use steadfast_engine::task_queue::TaskList;
 use tokio::sync::oneshot;
 use tokio::time::Instant;
 
@@ -38,12 +46,8 @@ use tokio::time::Instant;
 const POLLS_MAX: usize = 20_000;
 /// Limits the waiting polls of one queue.
 const POLLS_OF_QUEUE_MAX: usize = 5_000;
-/// Limits the direct tasks of one queue that wait for a poll.
-const DIRECT_OF_QUEUE_MAX: usize = 1_000;
 /// Above this number of queues, the pollers of idle queues are forgotten after [`rates::WINDOW`].
 const LINES_MAX: usize = 50_000;
-/// A poll with less time left is not reserved: an unused reservation could hold it past its deadline.
-const RESERVED_LEFT: Duration = Duration::from_secs(2);
 /// A sticky queue without a poll for this long is abandoned. A new leader waits this long before it
 /// abandons any queue, because it has not seen the polls of the time before.
 pub(crate) const STICKY_GRACE: Duration = Duration::from_secs(10);
@@ -69,25 +73,6 @@ pub(crate) struct QueueRates {
     pub(crate) by_operator: bool,
 }
 
-/// A scan of a queue's backlog that has begun: the state of the queue's line at that time.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) struct BacklogScan {
-    /// The number of tasks queued so far.
-    queued: u64,
-    /// The number of claims that have not ended.
-    pub(crate) claims: usize,
-    /// The number of waiting polls.
-    pub(crate) waiting: usize,
-}
-
-/// A held poll that claims a task.
-#[derive(Debug)]
-pub(crate) struct Claim {
-    pub(crate) reservation: Reservation,
-    /// The number of the claimed task. `None` means the first task of the queue.
-    pub(crate) task: Option<u64>,
-}
-
 /// The waiting polls of all queues. Dropping this value ends them.
 #[derive(Debug)]
 pub(crate) struct Matching {
@@ -109,8 +94,10 @@ struct State {
     limited: BTreeSet<QueueKey>,
     /// The queues whose fairness keys operators have configured.
     fairness: BTreeMap<QueueKey, FairnessSettings>,
-    /// The tasks of queues in which fairness keys matter.
-    backlogs: BTreeMap<QueueKey, FairBacklog>,
+    /// The tasks of queues in which fairness keys matter, by version.
+    backlogs: BTreeMap<QueueKey, BTreeMap<Option<VersionId>, FairBacklog>>,
+    /// Whether the engine in force has no deployments. Then all polls count as unversioned.
+    ignores_versions: bool,
     /// How often backlogs were dropped because they must be read again.
     backlogs_dropped: u64,
 }
@@ -142,6 +129,7 @@ impl Matching {
         if is_limited && !state.limited.contains(&poll.queue) {
             state.limited.insert(poll.queue.clone());
         }
+        let version = poller_version(&poll.worker).filter(|_| !state.ignores_versions);
         let line = state.lines.entry(poll.queue.clone()).or_default();
         if line.waiting.len() >= POLLS_OF_QUEUE_MAX {
             return Err(Unavailable::Full(
@@ -157,6 +145,7 @@ impl Matching {
             poll: poll.id,
             identity: poll.identity.clone(),
             worker: poll.worker.clone(),
+            version,
             deadline,
             answer,
         };
@@ -173,6 +162,18 @@ impl Matching {
         Ok(answered)
     }
 
+    /// Says whether the engine in force gives each version its own tasks.
+    pub(crate) fn follow_versions(&self, follows: bool) {
+        let state = &mut *self.lock();
+        if std::mem::replace(&mut state.ignores_versions, !follows) != follows {
+            return;
+        }
+        let waiting = state.lines.values_mut().flat_map(|line| &mut line.waiting);
+        for waiter in waiting.chain(state.held.values_mut().map(|(_, waiter)| waiter)) {
+            waiter.version = poller_version(&waiter.worker).filter(|_| follows);
+        }
+    }
+
     /// Removes a poll from its line. Returns false when the poll is held or already answered.
     pub(crate) fn leave(&self, queue: &QueueKey, poll: PollId) -> bool {
         let mut state = self.lock();
@@ -187,104 +188,9 @@ impl Matching {
         true
     }
 
-    /// Reserves the next poll of a queue for a task that a mutation may create.
-    pub(crate) fn reserve(&self, queue: &QueueKey) -> Option<Reservation> {
-        let mut state = self.lock();
-        if !state.lets_tasks_pass(queue) {
-            return None;
-        }
-        state.hold(queue, RESERVED_LEFT)
-    }
-
-    /// Records that a task was queued. A workflow task queue without waiting polls becomes unattended.
-    pub(crate) fn task_queued(&self, queue: &QueueKey) {
-        let mut state = self.lock();
-        let line = state.lines.entry(queue.clone()).or_default();
-        line.queued += 1;
-        line.rates.count(1, 0);
-        line.known_empty = false;
-        if line.waiting.is_empty() && queue.kind == TaskKind::Workflow {
-            state.unattended.insert(queue.clone());
-        }
-    }
-
-    /// Returns true when the caller must request a scan of a queue's backlog: polls wait, the
-    /// backlog may hold tasks, and no scan is requested yet.
-    pub(crate) fn request_backlog_scan(&self, queue: &QueueKey) -> bool {
-        let mut state = self.lock();
-        let Some(line) = state.lines.get_mut(queue) else {
-            return false;
-        };
-        let asks = line.may_claim() && !line.look_asked;
-        line.look_asked |= asks;
-        asks
-    }
-
-    /// Begins a scan of a queue's backlog. Returns `None` when the scan would be useless.
-    pub(crate) fn begin_backlog_scan(&self, queue: &QueueKey) -> Option<BacklogScan> {
-        let mut state = self.lock();
-        let line = state.lines.get_mut(queue)?;
-        line.look_asked = false;
-        line.may_claim().then_some(BacklogScan {
-            queued: line.queued,
-            claims: line.claims,
-            waiting: line.waiting.len(),
-        })
-    }
-
-    /// Reserves polls for the `found` tasks of a scan, except for tasks that earlier claims will
-    /// take. Each reservation is a new claim, and must end with [`Matching::end_claim`].
-    pub(crate) fn finish_backlog_scan(
-        &self,
-        queue: &QueueKey,
-        before: BacklogScan,
-        found: usize,
-    ) -> Vec<Claim> {
-        let mut state = self.lock();
-        let mut claims = Vec::new();
-        let free = found.saturating_sub(before.claims);
-        while claims.len() < free
-            && let Some(reservation) = state.hold(queue, Duration::ZERO)
-        {
-            claims.push(Claim {
-                reservation,
-                task: None,
-            });
-        }
-        let Some(line) = state.lines.get_mut(queue) else {
-            return claims;
-        };
-        if found == 0 {
-            line.known_empty = line.queued == before.queued && line.claims == 0;
-        }
-        line.claims += claims.len();
-        // The polls left before they could get the tasks.
-        if free > 0 && claims.is_empty() && queue.kind == TaskKind::Workflow {
-            state.unattended.insert(queue.clone());
-        }
-        claims
-    }
-
-    /// Returns the number of claims that have not ended.
-    pub(crate) fn claims(&self, queue: &QueueKey) -> usize {
-        self.lock().lines.get(queue).map_or(0, |line| line.claims)
-    }
-
     /// Returns the polls that are held.
     pub(crate) fn held(&self) -> Vec<PollId> {
         self.lock().held.keys().copied().collect()
-    }
-
-    /// Records the end of a claim. Returns true when the caller should scan the backlog again: a
-    /// scan between the apply of the claim and this call may have left a task to the claim, which
-    /// the claim did not take.
-    pub(crate) fn end_claim(&self, queue: &QueueKey) -> bool {
-        let mut state = self.lock();
-        let Some(line) = state.lines.get_mut(queue) else {
-            return false;
-        };
-        line.claims = line.claims.saturating_sub(1);
-        line.may_claim()
     }
 
     /// Puts a held poll that got no task back at the head of its line. Returns the queue when the
@@ -303,41 +209,6 @@ impl Matching {
         }
         drop(state);
         Some(waiter.answer.send(Polled::Task(task.clone())).map_err(drop))
-    }
-
-    /// Gives a direct task to the next poll of a queue, or keeps it until a poll comes. Fails when
-    /// too many wait.
-    pub(crate) fn offer_direct(
-        &self,
-        queue: &QueueKey,
-        task: DirectTask,
-    ) -> Result<(), Unavailable> {
-        let mut state = self.lock();
-        let line = state.lines.get(queue);
-        if line.is_some_and(|line| line.direct.len() >= DIRECT_OF_QUEUE_MAX) {
-            return Err(Unavailable::Full(
-                DIRECT_OF_QUEUE_MAX,
-                "waiting queries or Nexus tasks of a task queue",
-            ));
-        }
-        state.add_direct(queue, task);
-        Ok(())
-    }
-
-    /// Takes back a direct task whose poll has left. It was admitted before, so no limit applies.
-    pub(crate) fn return_direct(&self, queue: &QueueKey, task: DirectTask) {
-        self.lock().add_direct(queue, task);
-    }
-
-    /// Removes a waiting direct task. Returns false when a poll has already taken it.
-    pub(crate) fn withdraw_direct(&self, queue: &QueueKey, id: &str) -> bool {
-        let mut state = self.lock();
-        let Some(line) = state.lines.get_mut(queue) else {
-            return false;
-        };
-        let before = line.direct.len();
-        line.direct.retain(|task| task.id() != id);
-        line.direct.len() < before
     }
 
     /// Returns whether a queue was polled within the given time, or has a waiting or held poll.
@@ -369,7 +240,7 @@ impl Matching {
             state
                 .lines
                 .get(queue)
-                .is_some_and(|line| line.waiting.is_empty() && !line.known_empty)
+                .is_some_and(|line| line.waiting.is_empty() && line.empty.is_empty())
         });
         state.unattended = watched.collect();
         lonely.into_iter().collect()
@@ -392,7 +263,7 @@ impl Matching {
         state.lines.retain(|queue, line| {
             !line.waiting.is_empty()
                 || !line.direct.is_empty()
-                || line.claims > 0
+                || !line.claims.is_empty()
                 || line.rates.is_recent()
                 || line.polled_within(retention)
                 || held.contains(queue)
@@ -406,8 +277,11 @@ impl Matching {
         let State {
             lines, backlogs, ..
         } = &mut *state;
-        let is_claimed = |queue: &QueueKey| lines.get(queue).is_some_and(|line| line.claims > 0);
-        backlogs.retain(|queue, backlog| is_claimed(queue) || !backlog.is_idle());
+        backlogs.retain(|queue, lists| {
+            let is_claimed = lines.get(queue).is_some_and(|line| !line.claims.is_empty());
+            lists.retain(|_, backlog| is_claimed || !backlog.is_idle());
+            !lists.is_empty()
+        });
     }
 
     /// Returns the workers that polled a queue in the last five minutes.
@@ -444,8 +318,8 @@ impl Matching {
         } = &mut *state;
         let reopened = limited.iter().filter_map(|queue| {
             let line = lines.get_mut(queue)?;
-            let backlog = backlogs.get(queue);
-            let has_key = line.may_claim() && backlog.is_some_and(FairBacklog::is_reopened);
+            let mut lists = backlogs.get(queue).into_iter().flat_map(BTreeMap::values);
+            let has_key = line.may_claim() && lists.any(FairBacklog::is_reopened);
             (has_key || line.is_reopened()).then(|| queue.clone())
         });
         reopened.collect()
@@ -462,11 +336,15 @@ impl Matching {
                 ..QueueRates::default()
             };
         };
-        let backlog = state.backlogs.get(queue);
+        let mut lists = state
+            .backlogs
+            .get(queue)
+            .into_iter()
+            .flat_map(BTreeMap::values);
         QueueRates {
             tasks: line.rates.per_second(),
             limit: of_operator.or(line.limit()),
-            is_limited: line.was_limited() || backlog.is_some_and(FairBacklog::was_limited),
+            is_limited: line.was_limited() || lists.any(FairBacklog::was_limited),
             by_operator,
         }
     }
@@ -508,18 +386,6 @@ impl Matching {
 }
 
 impl State {
-    fn add_direct(&mut self, queue: &QueueKey, mut task: DirectTask) {
-        let line = self.lines.entry(queue.clone()).or_default();
-        while let Some(waiter) = line.waiting.pop_front() {
-            self.waiting -= 1;
-            match waiter.answer.send(Polled::Direct(task)) {
-                Ok(()) | Err(Polled::Task(_)) => return,
-                Err(Polled::Direct(back)) => task = back,
-            }
-        }
-        line.direct.push_back(task);
-    }
-
     /// See [`Matching::give_back`].
     fn give_back(&mut self, poll: PollId) -> Option<QueueKey> {
         let (queue, waiter) = self.held.remove(&poll)?;
@@ -529,19 +395,21 @@ impl State {
         let line = self.lines.entry(queue.clone()).or_default();
         line.return_share();
         let waiter = line.give_direct(waiter)?;
-        let look = !line.known_empty;
+        let look = !line.empty.contains(&waiter.version);
         line.waiting.push_front(waiter);
         self.waiting += 1;
         look.then_some(queue)
     }
 
-    fn hold(&mut self, queue: &QueueKey, least_left: Duration) -> Option<Reservation> {
+    /// Takes the next poll of a list out of its line.
+    fn hold(&mut self, list: TaskList<'_>, least_left: Duration) -> Option<Reservation> {
+        let queue = list.queue;
         let line = self.lines.get_mut(queue)?;
         if line.waiting.is_empty() || !line.take_share() {
             return None;
         }
         let before = line.waiting.len();
-        let next = line.next(least_left);
+        let next = line.next(list.version, least_left);
         self.waiting -= before - line.waiting.len();
         let Some(waiter) = next else {
             line.return_share();

@@ -2,7 +2,7 @@
 //! the caller of a task that is lost calls again.
 
 use crate::matching::DirectTask;
-use crate::shard::{Office, Shard, Unavailable};
+use crate::shard::{Office, Shard, Unavailable, View};
 use parking_lot::Mutex;
 use prost::Message;
 use std::collections::BTreeMap;
@@ -148,6 +148,7 @@ impl Offered {
     /// for the answer, but never beyond `deadline`.
     pub(crate) fn new(
         office: &Office,
+        view: &dyn Fn() -> View,
         (queue, id): (QueueKey, String),
         request: Request,
         (limit, deadline): (Duration, Instant),
@@ -170,7 +171,7 @@ impl Offered {
             answer: answered,
         };
         let task = DirectTask::Nexus(offered.id.clone());
-        office.matching.offer_direct(&offered.queue, task)?;
+        office.offer_direct(view, &offered.queue, task)?;
         Ok(offered)
     }
 
@@ -225,7 +226,15 @@ pub(crate) async fn dispatch(
         }
     }
     let times = (deadline.saturating_duration_since(Instant::now()), deadline);
-    let offer = |office: &Office| Offered::new(office, (queue, shard.uuid()), request, times);
+    let offer = |office: &Office| {
+        Offered::new(
+            office,
+            &|| shard.view(),
+            (queue, shard.uuid()),
+            request,
+            times,
+        )
+    };
     let offered = shard
         .as_leader(offer)
         .unwrap_or(Err(Unavailable::NotLeader));

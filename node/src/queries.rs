@@ -14,12 +14,15 @@ use crate::shard::{Shard, Unavailable};
 use registry::{Delivery, PendingQuery, Registry, Ticket};
 use std::collections::BTreeMap;
 use std::time::Duration;
+use steadfast_engine::deployment::{queue_routing, version_status};
 use steadfast_engine::id::{NamespaceNumber, QueueKey, RunRef, TaskKind};
 use steadfast_engine::mutation::TaskToken;
 use steadfast_engine::read::namespace::setting;
 use steadfast_engine::read::{self, StoredRun};
+use steadfast_engine::routing::Route;
 use steadfast_engine::tables::keys::closed_queue_key;
 use steadfast_engine::{Fault, Tables};
+use steadfast_proto::temporal::enums::v1::WorkerDeploymentVersionStatus;
 use steadfast_proto::temporal::query::v1::{WorkflowQuery, WorkflowQueryResult};
 use tokio::sync::oneshot::{self, error::TryRecvError};
 use tokio::time::{Instant, sleep_until, timeout_at};
@@ -208,22 +211,30 @@ async fn query_directly(
     run: &StoredRun,
     until: Instant,
 ) -> Result<QueryAnswer, QueryError> {
-    let offer = |queue: &QueueKey, query| {
-        shard.as_leader(|office| {
-            office
-                .matching
-                .offer_direct(queue, DirectTask::Query(query))
-        })
+    let offer = |queue: &QueueKey, ticket: &Ticket, route| {
+        let task = DirectTask::Query(ticket.task(), route);
+        let offered = shard.as_leader(|office| office.offer_direct(&|| shard.view(), queue, task));
+        offered.unwrap_or(Err(Unavailable::NotLeader))
     };
+    let route = Route::of_run(run);
+    let routing = queue_routing(&shard.view(), &run.normal_queue());
+    let routing = routing.map_err(|broken| broken_state(&broken))?;
+    let version = route.version(&routing);
     let queue = |name: &str| QueueKey {
         namespace: run.run.namespace,
         kind: TaskKind::Workflow,
         name: name.to_owned(),
     };
-    if let Some(sticky) = &run.sticky {
+    if let Some(sticky) = run
+        .sticky
+        .as_ref()
+        .filter(|_| version == run.last_version())
+    {
+        // A sticky queue has no routing of its own.
+        let route = version.map_or(Route::Target(0), |it| Route::Pinned(it.clone()));
         let queue = queue(&sticky.name);
         let patience = Duration::from_nanos(sticky.schedule_to_start.0.max(0).cast_unsigned());
-        if has_worker(shard, &queue)? && offer(&queue, pending.ticket.task()) == Some(Ok(())) {
+        if has_worker(shard, &queue)? && offer(&queue, &pending.ticket, route).is_ok() {
             let offer = Offer {
                 shard,
                 queue: &queue,
@@ -236,7 +247,8 @@ async fn query_directly(
         }
     }
     let queue = queue(&run.task_queue);
-    offer(&queue, pending.ticket.task()).ok_or(Unavailable::NotLeader)??;
+    check_drained(shard, &queue, &route)?;
+    offer(&queue, &pending.ticket, route)?;
     let _offer = Offer {
         shard,
         queue: &queue,
@@ -249,6 +261,24 @@ async fn query_directly(
         }
         Err(_) => Err(QueryError::NoPoller),
     }
+}
+
+/// Refuses a query for a drained version whose workers are gone.
+fn check_drained(shard: &Shard, queue: &QueueKey, route: &Route) -> Result<(), QueryError> {
+    let Route::Pinned(version) = route else {
+        return Ok(());
+    };
+    let status = version_status(&shard.view(), queue.namespace, version);
+    let status = status.map_err(|broken| broken_state(&broken))?;
+    if status == Some(WorkerDeploymentVersionStatus::Drained)
+        && shard.as_leader(|office| office.matching.lacks_pollers(queue, version)) == Some(true)
+    {
+        return Err(QueryError::NotReady(format!(
+            "the workflow is pinned to the drained version '{version}', which has no pollers: start \
+             a worker of that version to query it"
+        )));
+    }
+    Ok(())
 }
 
 /// Returns whether a sticky queue has a worker that has not shut down and has polled recently.

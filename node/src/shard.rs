@@ -16,6 +16,7 @@ mod brake;
 mod candidacy;
 mod claim;
 mod delivery;
+mod direct;
 mod effect;
 mod embedded;
 mod exchange;

@@ -275,6 +275,10 @@ impl<'tables> Owner<'tables> for ActivityExecution<'_, 'tables> {
         &self.run.run_id
     }
 
+    fn run(&self) -> Option<&crate::tables::Run> {
+        None
+    }
+
     fn is_active(&self) -> bool {
         self.is_open() && self.run.quarantined.is_empty()
     }

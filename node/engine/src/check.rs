@@ -15,6 +15,7 @@ mod run;
 mod schedule;
 mod search_index;
 mod update;
+mod versioning;
 
 use crate::reply::Fault;
 use crate::tables::{Key, Record, Records, Run, Tables};
@@ -60,6 +61,7 @@ pub fn check_state(tables: &dyn Tables) -> Result<Vec<String>, Fault> {
         batch::check(tables, job, &mut report)?;
     }
     index::check(tables, &runs, &mut report)?;
+    versioning::check(tables, &runs, &mut report)?;
     pending::check_quarantine_index(tables, &mut report)?;
     nexus::check_endpoints(tables, &mut report)?;
     deployment::check(tables, &mut report)?;

@@ -25,6 +25,7 @@ mod requests;
 mod reset;
 mod reset_points;
 pub(crate) mod update;
+mod versioning;
 pub(crate) mod workflow_task;
 
 pub(crate) use outbox::send;
@@ -251,16 +252,25 @@ impl<'set, 'tables> Execution<'set, 'tables> {
         Ok(self.set)
     }
 
+    /// Ends a change that has only moved waiting tasks. It has no event, and is no state transition.
+    pub(crate) fn store(self) {
+        let run = self.run.run.clone();
+        self.set.put(keys::run_key(&run), Record::Run(self.run));
+        self.set.end_change(&run);
+    }
+
     fn dispatch_workflow_task(&mut self) -> Result<(), Fault> {
         if !std::mem::take(&mut self.dispatch) {
             return Ok(());
         }
+        let version = self.route_workflow_task()?;
         let Some(task) = self.run.workflow_task.as_ref() else {
             return Ok(());
         };
         let (queue, kind) = (self.workflow_queue(&task.queue), task.kind);
+        let list = queue.list(version.as_ref());
         if let Some(reservation) =
-            task_queue::take_reservation(self.set, &queue, self.run.priority.as_deref())?
+            task_queue::take_reservation(self.set, list, self.run.priority.as_deref())?
         {
             if self.terminate_if_over_limit()? {
                 self.set.reservations.push(reservation);
@@ -270,6 +280,7 @@ impl<'set, 'tables> Execution<'set, 'tables> {
             if kind != WorkflowTaskKind::Speculative {
                 self.run.state_transitions += 1;
             }
+            self.run.added.queued_for = version;
             let task = self.start_workflow_task(&reservation)?;
             let task = Box::new(AssignedTask::Workflow(task));
             self.set
@@ -277,7 +288,7 @@ impl<'set, 'tables> Execution<'set, 'tables> {
                 .push(Effect::TaskAssigned { reservation, task });
             return Ok(());
         }
-        self.queue_workflow_task(&queue);
+        self.queue_workflow_task(version, self.set.now);
         Ok(())
     }
 

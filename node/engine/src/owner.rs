@@ -9,7 +9,7 @@ use crate::execution::Execution;
 use crate::id::{ExecutionKind, RunRef};
 use crate::limits::NamespaceLimits;
 use crate::reply::Fault;
-use crate::tables::{Activity, DueKind, WriteSet, keys};
+use crate::tables::{Activity, DueKind, Run, WriteSet, keys};
 use crate::time::Timestamp;
 use std::sync::Arc;
 use steadfast_proto::temporal::common::v1::{Payloads, Priority};
@@ -47,6 +47,9 @@ pub(crate) trait Owner<'tables> {
     fn reference(&self) -> &RunRef;
 
     fn run_id(&self) -> &str;
+
+    /// Returns the run of the workflow; `None` for a standalone activity.
+    fn run(&self) -> Option<&Run>;
 
     /// Returns whether the execution is open and not quarantined.
     fn is_active(&self) -> bool;
@@ -145,6 +148,10 @@ impl<'tables> Owner<'tables> for AnyOwner<'_, 'tables> {
 
     fn run_id(&self) -> &str {
         self.inner().run_id()
+    }
+
+    fn run(&self) -> Option<&Run> {
+        self.inner().run()
     }
 
     fn is_active(&self) -> bool {

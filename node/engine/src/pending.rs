@@ -2,6 +2,7 @@
 //! timer never fires and a task never runs. [`crate::check`] requires them, and [`crate::repair`]
 //! adds the missing ones.
 
+use crate::deployment::VersionId;
 use crate::execution::activity::timeout::expected_due_items;
 use crate::id::{QueueKey, RunRef, TaskKind};
 use crate::tables::{ActivityState, DueKind, Key, Record, Run, WorkflowTaskPhase, keys};
@@ -13,6 +14,7 @@ pub(crate) enum Needed {
     Due(Timestamp, DueKind),
     Task {
         queue: QueueKey,
+        version: Option<VersionId>,
         number: u64,
         subject: i64,
     },
@@ -22,7 +24,12 @@ impl Needed {
     pub(crate) fn key(&self, run: &RunRef) -> Key {
         match self {
             Self::Due(at, kind) => keys::due_key(*at, run, kind),
-            Self::Task { queue, number, .. } => keys::queue_task_key(queue, *number),
+            Self::Task {
+                queue,
+                version,
+                number,
+                ..
+            } => keys::list_task_key(queue.list(version.as_ref()), *number),
         }
     }
 }
@@ -51,6 +58,7 @@ pub(crate) fn needed(run: &RunRef, key: &[u8], record: &Record) -> Vec<Needed> {
         if let ActivityState::Queued { task } = activity.state {
             needed.push(Needed::Task {
                 queue: activity.queue(run.namespace),
+                version: activity.added.queued_for.clone(),
                 number: task,
                 subject: activity.scheduled_event_id,
             });
@@ -98,6 +106,7 @@ fn needed_by_run(run: &Run) -> Vec<Needed> {
     };
     needed.extend(queued.map(|number| Needed::Task {
         queue: QueueKey::new(run.run.namespace, TaskKind::Workflow, &task.queue),
+        version: run.added.queued_for.clone(),
         number,
         subject: i64::try_from(task.number).unwrap_or(i64::MAX),
     }));

@@ -84,6 +84,13 @@ pub(crate) fn one(set: &mut WriteSet<'_>, run: &RunRef, from: Key) -> Result<(),
 /// Returns the key at which the work continues; `None` at the end.
 fn add_missing(mut owner: AnyOwner<'_, '_>, from: Key) -> Result<Option<Key>, Fault> {
     let run = owner.reference().clone();
+    // A quarantine drops the item that moves a run's activities to another version.
+    if let AnyOwner::Workflow(execution) = &mut owner
+        && from.is_empty()
+        && !execution.run.has_no_versioning()
+    {
+        activity::route_all_again(execution, Key::new())?;
+    }
     let (first, end) = pending::key_range(&run);
     let (mut from, most) = (from.max(first), owner.set().slice(RECORDS_MAX));
     loop {
@@ -114,7 +121,8 @@ fn add(owner: &mut AnyOwner<'_, '_>, needed: Needed) -> Result<(), Fault> {
         // The task gets a new number, because the leader reads a fair queue only forwards.
         Needed::Task { queue, subject, .. } => match (queue.kind, owner) {
             (TaskKind::Workflow, AnyOwner::Workflow(execution)) => {
-                execution.queue_workflow_task(&queue);
+                let version = execution.route_workflow_task()?;
+                execution.queue_workflow_task(version, execution.set.now);
                 let run = execution.run.clone();
                 execution.set.put(keys::run_key(&run.run), Record::Run(run));
             }

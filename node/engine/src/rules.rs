@@ -203,9 +203,12 @@ impl WriteSet<'_> {
         ZoneData::of(&self.meta)
     }
 
-    /// Returns a worker's version for started events; `None` under older rules.
+    /// Returns a worker's version for started events; `None` under older rules, and for a version
+    /// of a deployment.
     pub(crate) fn version_stamp(&self, version: &WorkerVersion) -> Option<WorkerVersionStamp> {
-        let named = !version.build_id.is_empty() && self.follows(Rule::WorkerVersionInEvents);
+        let named = !version.build_id.is_empty()
+            && self.follows(Rule::WorkerVersionInEvents)
+            && self.poller_version(version).is_none();
         named.then(|| WorkerVersionStamp {
             build_id: version.build_id.clone(),
             use_versioning: version.use_versioning,

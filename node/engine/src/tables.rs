@@ -33,6 +33,7 @@ mod ready_call;
 mod records;
 mod request;
 mod run;
+mod run_versioning;
 mod schedule;
 mod timer;
 mod update;
@@ -71,6 +72,7 @@ pub use run::{
     BranchPart, CloseState, LastCompletion, ParentRef, ResetPoint, RetryState, Run, RunFields,
     RunTimes, StickyQueue, WorkflowTask, WorkflowTaskKind, WorkflowTaskPhase,
 };
+pub use run_versioning::{RoutingTarget, RunVersioning};
 pub use schedule::{
     Backfill, BufferedStart, RecentAction, Schedule, ScheduleProgress, ScheduleRef,
     ScheduledWorkflow,
@@ -114,7 +116,8 @@ pub mod keys {
     pub use super::posting::{index_prefix, posting_key, postings_prefix, row_of_posting};
     pub use super::quarantine::{held_key, held_prefix, quarantine_key, quarantine_prefix};
     pub use super::queue::{
-        namespace_queues_prefix, queue_of_key, queue_prefix, queue_task_key, queues_prefix,
+        list_of_key, list_range, list_task_key, namespace_queues_prefix, queue_of_key,
+        queue_prefix, queue_task_key, queues_prefix,
     };
     pub use super::queue_config::{
         queue_config_key, queue_config_prefix, queue_configs_prefix, queue_of_config_key,

@@ -1,11 +1,12 @@
 //! Task queues: the waiting tasks, their order, and the claim that gives a task to one worker.
 //!
-//! A queue is the range of keys under [`keys::queue_prefix`]: tasks of a higher priority first, and
-//! then the oldest. An entry points to
+//! A queue is the range of keys under [`keys::queue_prefix`], with one [`TaskList`] for each version
+//! of its workers. A list has tasks of a higher priority first, and then the oldest. An entry points to
 //! a workflow task or an activity, whose record decides whether the entry is still valid. A claim
 //! drops the invalid entries that it finds. So closing a run with thousands of activities writes
 //! nothing here.
 
+use crate::deployment::VersionId;
 use crate::effect::{AssignedTask, Effect};
 use crate::execution::Execution;
 use crate::execution::activity::{self, Starter};
@@ -15,6 +16,7 @@ use crate::priority;
 use crate::reply::Fault;
 use crate::rules::Rule;
 use crate::tables::{Key, QueueTask, QueueTaskFields, Record, WriteSet, keys, wrong_record};
+use crate::time::Timestamp;
 use steadfast_planted::{Bug, planted};
 use steadfast_proto::temporal::common::v1::Priority;
 
@@ -28,6 +30,34 @@ const PRIORITY_SHIFT: u32 = 56;
 
 /// The range of priority keys in the numbers of queued tasks. 0 stands for tasks of older rules.
 pub const PRIORITY_KEYS: std::ops::RangeInclusive<u64> = 0..=5;
+
+/// The tasks of a queue that the workers of one version get.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct TaskList<'a> {
+    pub queue: &'a QueueKey,
+    /// `None` means unversioned workers.
+    pub version: Option<&'a VersionId>,
+}
+
+impl QueueKey {
+    #[must_use]
+    pub fn list<'a>(&'a self, version: Option<&'a VersionId>) -> TaskList<'a> {
+        TaskList {
+            queue: self,
+            version,
+        }
+    }
+}
+
+/// A workflow task or an activity that begins to wait in a list.
+#[derive(Debug)]
+pub(crate) struct NewTask<'a> {
+    pub(crate) run: RunRef,
+    /// See [`QueueTask::subject`].
+    pub(crate) subject: i64,
+    pub(crate) priority: Option<&'a Priority>,
+    pub(crate) queued_at: Timestamp,
+}
 
 /// Returns the smallest number of a queued task with this priority key.
 #[must_use]
@@ -43,15 +73,10 @@ pub fn parts_of_number(number: u64) -> (i32, u64) {
     (key, number & ((1 << PRIORITY_SHIFT) - 1))
 }
 
-/// Puts the task of a run into a queue, behind those of the same priority. Returns its number, which is unique
-/// in the whole state.
-pub fn push(
-    set: &mut WriteSet<'_>,
-    queue: &QueueKey,
-    run: RunRef,
-    subject: i64,
-    priority: Option<&Priority>,
-) -> u64 {
+/// Puts a task into a list, behind those of the same priority. Returns its number, which is unique in
+/// the whole state.
+pub(crate) fn push(set: &mut WriteSet<'_>, list: TaskList<'_>, task: NewTask<'_>) -> u64 {
+    let priority = task.priority;
     let mut sequence = set.meta.next_task;
     set.meta.next_task += 1;
     if set.follows(Rule::TaskPriorities) {
@@ -62,33 +87,31 @@ pub fn push(
         true => priority::fairness(priority),
         false => QueueTaskFields::default(),
     };
-    let task = QueueTask {
-        run,
-        subject,
-        queued_at: set.now,
+    let entry = QueueTask {
+        run: task.run,
+        subject: task.subject,
+        queued_at: task.queued_at,
         added,
     };
     set.put(
-        keys::queue_task_key(queue, sequence),
-        Record::QueueTask(task),
+        keys::list_task_key(list, sequence),
+        Record::QueueTask(entry),
     );
     set.effects.push(Effect::TaskQueued {
-        queue: queue.clone(),
+        queue: list.queue.clone(),
     });
     sequence
 }
 
-/// Removes a task from a queue. Does nothing if the task is not there.
-pub fn remove(set: &mut WriteSet<'_>, queue: &QueueKey, sequence: u64) {
-    set.delete(keys::queue_task_key(queue, sequence));
+/// Removes a task from a list. Does nothing if the task is not there.
+pub(crate) fn remove(set: &mut WriteSet<'_>, list: TaskList<'_>, sequence: u64) {
+    set.delete(keys::list_task_key(list, sequence));
 }
 
-/// The first entry of a queue.
-pub fn first_entry(
-    set: &WriteSet<'_>,
-    queue: &QueueKey,
-) -> Result<Option<(Key, QueueTask)>, Fault> {
-    let entry = set.scan_prefix(&keys::queue_prefix(queue), 1, false)?.pop();
+/// The first entry of a list.
+fn first_entry(set: &WriteSet<'_>, list: TaskList<'_>) -> Result<Option<(Key, QueueTask)>, Fault> {
+    let (from, end) = keys::list_range(list);
+    let entry = set.scan(&from, &end, 1, false)?.pop();
     match entry.as_ref().map(|(key, record)| (key, &**record)) {
         Some((key, Record::QueueTask(task))) => Ok(Some((key.clone(), task.clone()))),
         Some((_, other)) => Err(wrong_record(other)),
@@ -96,23 +119,21 @@ pub fn first_entry(
     }
 }
 
-/// Takes a waiting poll of this queue, so that a new task goes directly to it. Returns `None` if no
-/// poll waits. Returns `None` also if the queue's first task has waited too long, because older
+/// Takes a waiting poll of this list, so that a new task goes directly to it. Returns `None` if no
+/// poll waits. Returns `None` also if the list's first task has waited too long, because older
 /// tasks go first then (Temporal's `matching.backlogNegligibleAge`), unless their priority is lower.
-pub fn take_reservation(
+pub(crate) fn take_reservation(
     set: &mut WriteSet<'_>,
-    queue: &QueueKey,
+    list: TaskList<'_>,
     priority: Option<&Priority>,
 ) -> Result<Option<Reservation>, Fault> {
-    let Some(position) = set
-        .reservations
-        .iter()
-        .position(|waiting| waiting.queue == *queue)
-    else {
+    let Some(position) = set.reservations.iter().position(|waiting| {
+        waiting.queue == *list.queue && set.poller_version(&waiting.worker).as_ref() == list.version
+    }) else {
         return Ok(None);
     };
-    if let Some((key, first)) = first_entry(set, queue)?
-        && set.now.since(first.queued_at) >= set.backlog_negligible_age(queue)?
+    if let Some((key, first)) = first_entry(set, list)?
+        && set.now.since(first.queued_at) >= set.backlog_negligible_age(list.queue)?
         && parts_of_number(sequence_of(&key)?).0 <= priority::key(priority)
     {
         return Ok(None);
@@ -126,8 +147,9 @@ pub fn claim(
     set: &mut WriteSet<'_>,
     reservation: &Reservation,
 ) -> Result<Option<Box<AssignedTask>>, Fault> {
+    let version = set.poller_version(&reservation.worker);
     for _ in 0..set.slice(STALE_MAX) {
-        let Some((key, entry)) = first_entry(set, &reservation.queue)? else {
+        let Some((key, entry)) = first_entry(set, reservation.queue.list(version.as_ref()))? else {
             return Ok(None);
         };
         if let Some(task) = claim_entry(set, reservation, key, entry)? {
@@ -146,7 +168,8 @@ pub(crate) fn claim_number(
     reservation: &Reservation,
     number: u64,
 ) -> Result<Option<Box<AssignedTask>>, Fault> {
-    let key = keys::queue_task_key(&reservation.queue, number);
+    let version = set.poller_version(&reservation.worker);
+    let key = keys::list_task_key(reservation.queue.list(version.as_ref()), number);
     let entry = match set.get(&key)?.as_deref() {
         Some(Record::QueueTask(entry)) => entry.clone(),
         Some(other) => return Err(wrong_record(other)),
@@ -156,7 +179,7 @@ pub(crate) fn claim_number(
 }
 
 /// Removes an entry from its queue, and gives its task to a poll. Returns `None` if the entry is not
-/// valid any more.
+/// valid any more, or if its task moves to the list of another version.
 fn claim_entry(
     set: &mut WriteSet<'_>,
     reservation: &Reservation,
@@ -188,13 +211,16 @@ fn claim_entry(
 /// Gives waiting tasks to the polls whose reservations the mutation did not use. These polls then
 /// need no mutation of their own.
 pub fn claim_for_unused_polls(set: &mut WriteSet<'_>) -> Result<(), Fault> {
-    let mut empty: Option<QueueKey> = None;
+    let mut empty: Option<(QueueKey, Option<VersionId>)> = None;
     for reservation in std::mem::take(&mut set.reservations) {
-        if empty.as_ref() == Some(&reservation.queue) || set.is_full() {
+        let version = set.poller_version(&reservation.worker);
+        let list = reservation.queue.list(version.as_ref());
+        let is_empty = matches!(&empty, Some((queue, of)) if queue.list(of.as_ref()) == list);
+        if is_empty || set.is_full() {
             continue;
         }
         if claim(set, &reservation)?.is_none() {
-            empty = Some(reservation.queue);
+            empty = Some((reservation.queue, version));
         }
     }
     Ok(())
@@ -209,6 +235,11 @@ fn claim_workflow_task(
         return Ok(None);
     };
     if !execution.is_claimable(entry) {
+        return Ok(None);
+    }
+    let version = execution.set.poller_version(&reservation.worker);
+    if execution.route_workflow_task_again(version.as_ref())? {
+        execution.store();
         return Ok(None);
     }
     if execution.terminate_if_over_limit()? {
@@ -226,15 +257,14 @@ fn claim_activity(
     entry: &QueueTask,
     sequence: u64,
 ) -> Result<Option<AssignedTask>, Fault> {
-    let Some(mut owner) = AnyOwner::load(set, &entry.run)? else {
+    let version = set.poller_version(&reservation.worker);
+    let Some(owner) = AnyOwner::load(set, &entry.run)? else {
         return Ok(None);
     };
     let Some(pending) = activity::find_claimable(&owner, entry.subject, sequence)? else {
         return Ok(None);
     };
-    let task = activity::claim(&mut owner, pending, Starter::from(reservation));
-    owner.finish()?;
-    Ok(Some(AssignedTask::Activity(task)))
+    activity::claim_for_version(owner, pending, version.as_ref(), Starter::from(reservation))
 }
 
 fn sequence_of(key: &[u8]) -> Result<u64, Fault> {

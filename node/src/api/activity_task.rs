@@ -13,6 +13,7 @@ use prost::Message;
 use steadfast_engine::effect::AssignedTask;
 use steadfast_engine::id::{QueueKey, TaskKind, uuid_bytes};
 use steadfast_engine::mutation::{ActivityTarget, TaskToken};
+use steadfast_engine::routing::poller_version;
 use steadfast_engine::tables::Limits;
 use steadfast_engine::{Mutation, Reply};
 use steadfast_proto::temporal::failure::v1::{Failure, ServerFailureInfo, failure::FailureInfo};
@@ -65,7 +66,7 @@ pub(crate) async fn poll_activity_task_queue(
             .task_queue_metadata
             .and_then(|metadata| metadata.max_tasks_per_second),
     };
-    let polled = poll.queue.clone();
+    let (polled, version) = (poll.queue.clone(), poller_version(&poll.worker));
     let begun = Instant::now();
     match api.poll(poll, deadline).await? {
         Some(Polled::Task(AssignedTask::Activity(task))) => {
@@ -74,7 +75,8 @@ pub(crate) async fn poll_activity_task_queue(
             let times = (task.attempt_scheduled_at, task.started_at);
             let mut answer = answer::activity_task(&view, &task, true)?;
             if let Some(answer) = &mut answer {
-                answer.poller_scaling_decision = scaling::decision(&view, &polled, waited, times)?;
+                answer.poller_scaling_decision =
+                    scaling::decision(&view, polled.list(version.as_ref()), waited, times)?;
             }
             Ok(deliver(answer, Delivered { token: task.token }))
         }

@@ -109,11 +109,12 @@ fn backlog_hint(tables: &dyn Tables, run: &StoredRun, shard: &Shard) -> Result<i
         kind: TaskKind::Workflow,
         name: task.queue.clone(),
     };
-    let Some(claims) = shard.as_leader(|office| office.matching.claims(&key)) else {
+    let list = key.list(run.added.queued_for.as_ref());
+    let Some(claims) = shard.as_leader(|office| office.matching.claims(list)) else {
         return Ok(0);
     };
-    let backlog =
-        queue::backlog(tables, &key, BACKLOG_HINT_MAX).map_err(|fault| convert_fault(&fault))?;
+    let backlog = queue::list_backlog(tables, list, BACKLOG_HINT_MAX)
+        .map_err(|fault| convert_fault(&fault))?;
     let unclaimed = backlog.count.saturating_sub(claims);
     Ok(i64::try_from(unclaimed).unwrap_or(i64::MAX))
 }

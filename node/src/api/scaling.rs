@@ -3,8 +3,8 @@
 
 use super::status::convert_fault;
 use std::time::Duration;
-use steadfast_engine::id::QueueKey;
 use steadfast_engine::read::queue;
+use steadfast_engine::task_queue::TaskList;
 use steadfast_engine::time::Span;
 use steadfast_engine::{Tables, Timestamp};
 use steadfast_proto::temporal::taskqueue::v1::PollerScalingDecision;
@@ -19,7 +19,7 @@ const BACKLOG_AGE: Span = Span::millis(200);
 /// gives out the oldest task first, so it is read only if the task itself has waited long.
 pub(crate) fn decision(
     tables: &dyn Tables,
-    queue: &QueueKey,
+    list: TaskList<'_>,
     waited: Duration,
     (queued_at, started_at): (Timestamp, Timestamp),
 ) -> Result<Option<PollerScalingDecision>, Status> {
@@ -29,7 +29,7 @@ pub(crate) fn decision(
     if started_at.since(queued_at) < BACKLOG_AGE {
         return Ok(None);
     }
-    let backlog = queue::backlog(tables, queue, 1).map_err(|fault| convert_fault(&fault))?;
+    let backlog = queue::list_backlog(tables, list, 1).map_err(|fault| convert_fault(&fault))?;
     let old = |oldest| started_at.since(oldest) >= BACKLOG_AGE;
     Ok(backlog.oldest.is_some_and(old).then(|| delta(1)))
 }

@@ -227,8 +227,17 @@ fn stats_by_priority(
     tables: &dyn steadfast_engine::Tables,
     queue: &QueueKey,
 ) -> Result<BTreeMap<i32, taskqueue::TaskQueueStats>, Status> {
-    let mut backlogs = queue::backlog_by_priority(tables, queue, BACKLOG_MAX)
-        .map_err(|fault| convert_fault(&fault))?;
+    let backlogs = queue::backlog_by_priority(tables, queue, BACKLOG_MAX);
+    Ok(stats_of(
+        api,
+        backlogs.map_err(|fault| convert_fault(&fault))?,
+    ))
+}
+
+fn stats_of(
+    api: &Api,
+    mut backlogs: BTreeMap<i32, queue::Backlog>,
+) -> BTreeMap<i32, taskqueue::TaskQueueStats> {
     backlogs.entry(KEY_DEFAULT).or_default();
     // The time in the state does not advance while nothing changes.
     let now = api.shard.known_time();
@@ -243,9 +252,9 @@ fn stats_by_priority(
         ..Default::default()
     };
     let backlogs = backlogs.into_iter();
-    Ok(backlogs
+    backlogs
         .map(|(key, backlog)| (key, stats(backlog)))
-        .collect())
+        .collect()
 }
 
 /// Returns whether a queue has a backlog, or had tasks lately.
@@ -268,11 +277,16 @@ pub(super) fn version_stats(
     Status,
 > {
     let routing = deployment::queue_routing(view, queue).map_err(|fault| convert_fault(&fault))?;
-    if routing.current.as_ref() != Some(version) {
-        return Ok(Default::default());
-    }
-    let by_priority = stats_by_priority(api, view, queue)?;
-    Ok((total(&by_priority, api.queue_rates(queue)), by_priority))
+    // The leader measures the rates of the whole queue.
+    let is_current = routing.current.as_ref() == Some(version);
+    let rates = if is_current {
+        api.queue_rates(queue)
+    } else {
+        QueueRates::default()
+    };
+    let backlogs = queue::list_backlog_by_priority(view, queue.list(Some(version)), BACKLOG_MAX);
+    let by_priority = stats_of(api, backlogs.map_err(|fault| convert_fault(&fault))?);
+    Ok((total(&by_priority, rates), by_priority))
 }
 
 /// Returns the limit of a queue, if it has one.

@@ -1,12 +1,10 @@
 //! UpdateWorkflowExecutionOptions.
 
-use super::status::{convert_fault, convert_refusal, invalid};
+use super::status::invalid;
 use super::{Api, RequiredState, validate};
 use crate::shard::Class;
 use steadfast_engine::id::uuid_bytes;
-use steadfast_engine::read::resolve;
 use steadfast_engine::{Mutation, Reply};
-use steadfast_proto::temporal::taskqueue::v1::TaskQueue;
 use steadfast_proto::temporal::workflowservice::v1 as wire;
 use tonic::{Request, Status};
 
@@ -15,8 +13,7 @@ pub(crate) async fn update_workflow_execution_options(
     request: Request<wire::UpdateWorkflowExecutionOptionsRequest>,
 ) -> Result<wire::UpdateWorkflowExecutionOptionsResponse, Status> {
     let request = request.into_inner();
-    let namespace = api
-        .namespace(&request.namespace, RequiredState::Open)
+    api.namespace(&request.namespace, RequiredState::Open)
         .await?;
     let named = request.workflow_execution.clone().unwrap_or_default();
     if named.workflow_id.is_empty() {
@@ -35,15 +32,7 @@ pub(crate) async fn update_workflow_execution_options(
         let text = "The Time-Skipping feature is not enabled for namespace.";
         return Err(Status::unimplemented(text));
     }
-    let view = api.read().await?;
-    let run = resolve(&view, namespace.number, &named.workflow_id, &named.run_id)
-        .map_err(|fault| convert_fault(&fault))?
-        .map_err(convert_refusal)?;
-    let queue = TaskQueue {
-        name: run.task_queue.clone(),
-        ..TaskQueue::default()
-    };
-    validate::versioning_override(options.versioning_override.as_ref(), Some(&queue))?;
+    validate::versioning_override(options.versioning_override.as_ref())?;
     let mutation = Mutation::UpdateWorkflowExecutionOptions(request.into());
     match api.propose(Class::Fills, mutation).await? {
         Reply::WorkflowOptions(options) => Ok(wire::UpdateWorkflowExecutionOptionsResponse {

@@ -14,6 +14,7 @@ use std::collections::BTreeMap;
 use steadfast_engine::effect::AssignedTask;
 use steadfast_engine::id::{QueueKey, TaskKind};
 use steadfast_engine::mutation::TaskToken;
+use steadfast_engine::routing::poller_version;
 use steadfast_engine::{Mutation, Reply};
 use steadfast_proto::temporal::enums::v1::TaskQueueKind;
 use steadfast_proto::temporal::query::v1::WorkflowQuery;
@@ -61,18 +62,24 @@ pub(crate) async fn poll_workflow_task_queue(
         worker,
         tasks_per_second: None,
     };
-    let polled = poll.queue.clone();
+    let (polled, version) = (poll.queue.clone(), poller_version(&poll.worker));
     let begun = Instant::now();
     match api.poll(poll, deadline).await? {
         Some(Polled::Task(AssignedTask::Workflow(task))) => {
             let times = (task.scheduled_at, task.started_at);
             let mut response = workflow_task(api, task)?;
             let waited = begun.elapsed();
-            response.get_mut().poller_scaling_decision =
-                scaling::decision(&api.shard.view(), &polled, waited, times)?;
+            response.get_mut().poller_scaling_decision = scaling::decision(
+                &api.shard.view(),
+                polled.list(version.as_ref()),
+                waited,
+                times,
+            )?;
             Ok(response)
         }
-        Some(Polled::Direct(DirectTask::Query(query))) => message::query_task(api, query, sticky),
+        Some(Polled::Direct(DirectTask::Query(query, _))) => {
+            message::query_task(api, query, sticky)
+        }
         Some(Polled::Task(AssignedTask::Activity(_)) | Polled::Direct(DirectTask::Nexus(_)))
         | None => Ok(Response::new(Default::default())),
     }

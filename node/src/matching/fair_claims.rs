@@ -5,6 +5,7 @@ use super::{BacklogScan, Claim, Matching, State};
 use std::time::Duration;
 use steadfast_engine::id::{QueueKey, TaskKind};
 use steadfast_engine::read::queue;
+use steadfast_engine::task_queue::TaskList;
 use steadfast_engine::{Fault, Tables};
 
 /// One look at a queue reads this many tasks for each claim that it may make.
@@ -17,7 +18,7 @@ impl Matching {
         state.fairness.insert(queue.clone(), settings);
         state.drop_backlog(queue);
         if let Some(line) = state.lines.get_mut(queue) {
-            line.known_empty = false;
+            line.empty.clear();
             state.limited.insert(queue.clone());
         }
     }
@@ -27,20 +28,22 @@ impl Matching {
         self.lock().drop_backlog(queue);
     }
 
-    /// Holds waiting polls for the next tasks of a queue. Returns `None` if fairness keys do not
+    /// Holds waiting polls for the next tasks of a list. Returns `None` if fairness keys do not
     /// matter there. Each claim must end with [`Matching::end_claim`].
     pub(crate) fn claim_by_fairness(
         &self,
         queue: &QueueKey,
         is_fair: bool,
-        before: BacklogScan,
+        before: &BacklogScan,
         tables: &dyn Tables,
         limit: usize,
     ) -> Result<Option<FairClaims>, Fault> {
+        let list = queue.list(before.version.as_ref());
         let (mut backlog, dropped) = {
             let mut state = self.lock();
             // After a change of the setting, the queue is read again.
-            let backlog = state.backlogs.remove(queue);
+            let lists = state.backlogs.get_mut(queue);
+            let backlog = lists.and_then(|lists| lists.remove(&before.version));
             let backlog = backlog.filter(|backlog| backlog.is_fair() == is_fair);
             if !is_fair && !state.limits_keys(queue) {
                 return Ok(None);
@@ -50,13 +53,13 @@ impl Matching {
             (backlog, state.backlogs_dropped)
         };
         // Other threads use the polls meanwhile. Only the proposer's loop reads backlogs.
-        backlog.read(tables, queue, limit * READS_PER_CLAIM)?;
+        backlog.read(tables, list, limit * READS_PER_CLAIM)?;
         let mut state = self.lock();
         let mut claims = Vec::new();
         while claims.len() < limit
-            && let Some(reservation) = state.hold(queue, Duration::ZERO)
+            && let Some(reservation) = state.hold(list, Duration::ZERO)
         {
-            let next = backlog.next(|number| queue::is_waiting(tables, queue, number));
+            let next = backlog.next(|number| queue::is_waiting(tables, list, number));
             let Ok(Some(number)) = next else {
                 state.give_back(reservation.poll);
                 next?;
@@ -64,13 +67,15 @@ impl Matching {
             };
             claims.push(Claim {
                 reservation,
+                version: before.version.clone(),
                 task: Some(number),
             });
         }
         let has_more = backlog.has_more();
         state.update_line(queue, &backlog, before, claims.len());
         if state.backlogs_dropped == dropped {
-            state.backlogs.insert(queue.clone(), backlog);
+            let lists = state.backlogs.entry(queue.clone()).or_default();
+            lists.insert(before.version.clone(), backlog);
         }
         Ok(Some(FairClaims { claims, has_more }))
     }
@@ -101,11 +106,12 @@ impl State {
         settings
     }
 
-    /// Returns whether a new task of a queue may go to a waiting poll directly.
-    pub(super) fn lets_tasks_pass(&self, queue: &QueueKey) -> bool {
-        match self.backlogs.get(queue) {
+    /// Returns whether a new task of a list may go to a waiting poll directly.
+    pub(super) fn lets_tasks_pass(&self, list: TaskList<'_>) -> bool {
+        let lists = self.backlogs.get(list.queue);
+        match lists.and_then(|lists| lists.get(&list.version.cloned())) {
             Some(backlog) => backlog.lets_tasks_pass(),
-            None => !self.limits_keys(queue),
+            None => !self.limits_keys(list.queue),
         }
     }
 
@@ -114,13 +120,12 @@ impl State {
         &mut self,
         queue: &QueueKey,
         backlog: &FairBacklog,
-        before: BacklogScan,
+        before: &BacklogScan,
         claims: usize,
     ) {
         if let Some(line) = self.lines.get_mut(queue) {
             let is_empty = backlog.is_empty() && !backlog.has_more();
-            line.claims += claims;
-            line.known_empty = is_empty && line.claims == 0 && line.queued == before.queued;
+            line.end_scan(before, claims, is_empty);
             // The polls left before they could get the tasks.
             if !backlog.is_empty() && line.waiting.is_empty() && queue.kind == TaskKind::Workflow {
                 self.unattended.insert(queue.clone());

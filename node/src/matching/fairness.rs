@@ -9,9 +9,8 @@ use super::key_limits::KeyLimits;
 use super::rates::WINDOW;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
-use steadfast_engine::id::QueueKey;
 use steadfast_engine::read::queue::{UnreadNumbers, WaitingTask, read_tasks};
-use steadfast_engine::task_queue::parts_of_number;
+use steadfast_engine::task_queue::{TaskList, parts_of_number};
 use steadfast_engine::{Fault, Tables};
 use tokio::time::Instant;
 
@@ -35,7 +34,7 @@ pub(crate) struct FairnessSettings {
     pub(crate) weights: BTreeMap<String, u32>,
 }
 
-/// The waiting tasks of one queue.
+/// The waiting tasks of one list of a queue.
 #[derive(Debug)]
 pub(super) struct FairBacklog {
     settings: FairnessSettings,
@@ -94,11 +93,11 @@ impl FairBacklog {
     pub(super) fn read(
         &mut self,
         tables: &dyn Tables,
-        queue: &QueueKey,
+        list: TaskList<'_>,
         limit: usize,
     ) -> Result<(), Fault> {
         let limit = limit.min(TASKS_MAX.saturating_sub(self.tasks));
-        let tasks = read_tasks(tables, queue, &mut self.unread, limit)?;
+        let tasks = read_tasks(tables, list, &mut self.unread, limit)?;
         self.is_read = tasks.len() < limit;
         self.add(tasks);
         Ok(())

@@ -2,11 +2,12 @@
 
 use super::limiter::Limiter;
 use super::rates::{Rates, WINDOW};
-use super::{DirectTask, SeenPoller};
+use super::{BacklogScan, DirectTask, SeenPoller};
 use crate::shard::Polled;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::time::Duration;
 use steadfast_engine::Timestamp;
+use steadfast_engine::deployment::{QueueRouting, VersionId};
 use steadfast_engine::id::{PollId, WorkerVersion};
 use tokio::sync::oneshot;
 use tokio::time::Instant;
@@ -23,6 +24,8 @@ pub(super) struct Waiter {
     pub(super) poll: PollId,
     pub(super) identity: String,
     pub(super) worker: WorkerVersion,
+    /// The version whose tasks the poll gets.
+    pub(super) version: Option<VersionId>,
     pub(super) deadline: Instant,
     pub(super) answer: oneshot::Sender<Polled>,
 }
@@ -33,12 +36,14 @@ pub(super) struct Line {
     pub(super) waiting: VecDeque<Waiter>,
     /// Queries or Nexus tasks that wait for a poll.
     pub(super) direct: VecDeque<DirectTask>,
-    /// The number of claims that have not ended.
-    pub(super) claims: usize,
+    /// The routing of the queue, as far as direct tasks need it.
+    pub(super) routing: QueueRouting,
+    /// The versions with claims that have not ended, and the numbers of these.
+    pub(super) claims: Vec<(Option<VersionId>, usize)>,
     /// The number of tasks queued so far. A scan of the backlog is outdated once this has changed.
     pub(super) queued: u64,
-    /// Whether a scan found the backlog empty, and no task was queued since.
-    pub(super) known_empty: bool,
+    /// The versions whose lists a scan found empty. No task was queued since.
+    pub(super) empty: Vec<Option<VersionId>>,
     /// Whether a scan of the backlog was requested and has not begun.
     pub(super) look_asked: bool,
     /// Whether the last poll has named the queue as sticky.
@@ -105,32 +110,54 @@ impl Line {
         self.pollers.remove(identity);
     }
 
-    /// Gives a waiting direct task to a poll. Returns the poll when none waits.
-    pub(super) fn give_direct(&mut self, waiter: Waiter) -> Option<Waiter> {
-        let Some(task) = self.direct.pop_front() else {
-            return Some(waiter);
-        };
-        if let Err(Polled::Direct(task)) = waiter.answer.send(Polled::Direct(task)) {
-            self.direct.push_front(task);
+    /// Returns the versions of the waiting polls, that of the oldest poll first, each with the number
+    /// of its polls.
+    pub(super) fn versions(&self) -> Vec<(Option<VersionId>, usize)> {
+        let mut versions = Vec::new();
+        for waiter in &self.waiting {
+            count(&mut versions, waiter.version.as_ref(), 1);
         }
-        None
+        versions
     }
 
-    /// Takes the oldest poll that has more than `least_left` until its deadline. Removes polls
-    /// whose client has left. Polls with too little time stay.
-    pub(super) fn next(&mut self, least_left: Duration) -> Option<Waiter> {
+    pub(super) fn claims_of(&self, version: Option<&VersionId>) -> usize {
+        let found = self.claims.iter().find(|(of, _)| of.as_ref() == version);
+        found.map_or(0, |(_, count)| *count)
+    }
+
+    /// Records the result of a scan: the number of new claims, and whether the list was empty.
+    pub(super) fn end_scan(&mut self, scan: &BacklogScan, claims: usize, was_empty: bool) {
+        let version = scan.version.as_ref();
+        if claims > 0 {
+            count(&mut self.claims, version, claims);
+        }
+        self.empty.retain(|empty| *empty != scan.version);
+        if was_empty && self.queued == scan.queued && self.claims_of(version) == 0 {
+            self.empty.push(scan.version.clone());
+        }
+    }
+
+    /// Takes the oldest poll of a version that has more than `least_left` until its deadline. Removes
+    /// polls whose client has left. Polls with too little time stay.
+    pub(super) fn next(
+        &mut self,
+        version: Option<&VersionId>,
+        least_left: Duration,
+    ) -> Option<Waiter> {
         let soon = Instant::now() + least_left;
         self.waiting.retain(|waiter| !waiter.answer.is_closed());
         let at = self
             .waiting
             .iter()
-            .position(|waiter| waiter.deadline > soon)?;
+            .position(|waiter| waiter.deadline > soon && waiter.version.as_ref() == version)?;
         self.waiting.remove(at)
     }
 
-    /// Returns whether polls wait and the backlog may hold tasks.
+    /// Returns whether polls wait whose list may hold tasks.
     pub(super) fn may_claim(&self) -> bool {
-        !self.known_empty && !self.waiting.is_empty()
+        self.waiting
+            .iter()
+            .any(|waiter| !self.empty.contains(&waiter.version))
     }
 
     pub(super) fn polled_within(&self, within: Duration) -> bool {
@@ -160,5 +187,12 @@ impl Line {
             worker: worker.clone(),
         })
         .collect()
+    }
+}
+
+fn count(counts: &mut Vec<(Option<VersionId>, usize)>, version: Option<&VersionId>, more: usize) {
+    match counts.iter_mut().find(|(of, _)| of.as_ref() == version) {
+        Some((_, count)) => *count += more,
+        None => counts.push((version.cloned(), more)),
     }
 }

@@ -1,9 +1,11 @@
 //! What the list of task queues reads of the matching.
 
-use super::Matching;
+use super::{Matching, STICKY_GRACE, SeenPoller};
 use std::ops::Bound::{Excluded, Unbounded};
 use std::time::Duration;
+use steadfast_engine::deployment::VersionId;
 use steadfast_engine::id::QueueKey;
+use steadfast_engine::routing::poller_version;
 
 /// The workers that polled a queue in the last five minutes.
 #[derive(Debug, Default, PartialEq, Eq)]
@@ -25,6 +27,12 @@ impl Matching {
         let state = self.lock();
         let (next, _) = state.lines.range((Excluded(after), Unbounded)).next()?;
         (next.namespace == after.namespace).then(|| next.clone())
+    }
+
+    /// Returns whether no worker of this version has polled a queue lately. A new leader does not know.
+    pub(crate) fn lacks_pollers(&self, queue: &QueueKey, version: &VersionId) -> bool {
+        let is_of_version = |it: &SeenPoller| poller_version(&it.worker).as_ref() == Some(version);
+        self.age() >= STICKY_GRACE && !self.pollers(queue).iter().any(is_of_version)
     }
 
     /// Counts the pollers of a queue, and names up to `named_max`. A sticky queue has none here.

@@ -1,6 +1,6 @@
 use super::*;
 use steadfast_engine::effect::AssignedActivityTask;
-use steadfast_engine::id::{NamespaceNumber, RunRef};
+use steadfast_engine::id::{NamespaceNumber, RunRef, TaskKind};
 use steadfast_engine::mutation::TaskToken;
 use steadfast_engine::time::Span;
 
@@ -51,16 +51,16 @@ fn waiting(matching: &Matching, sequence: u64, seconds: u64) -> oneshot::Receive
 
 /// Looks at the backlog and finds this many tasks.
 fn look(matching: &Matching, found: usize) -> Vec<Reservation> {
-    let before = matching.begin_backlog_scan(&queue()).unwrap();
-    let claims = matching.finish_backlog_scan(&queue(), before, found);
+    let before = matching.begin_backlog_scans(&queue()).pop().unwrap();
+    let claims = matching.finish_backlog_scan(&queue(), &before, found);
     claims.into_iter().map(|claim| claim.reservation).collect()
 }
 
 /// Queues a task and reserves a poll for the task.
 fn claim_queued(matching: &Matching) -> Option<Reservation> {
     matching.task_queued(&queue());
-    let before = matching.begin_backlog_scan(&queue())?;
-    let mut claims = matching.finish_backlog_scan(&queue(), before, before.claims + 1);
+    let before = matching.begin_backlog_scans(&queue()).pop()?;
+    let mut claims = matching.finish_backlog_scan(&queue(), &before, before.claims + 1);
     assert!(claims.len() <= 1);
     claims.pop().map(|claim| claim.reservation)
 }
@@ -70,14 +70,14 @@ async fn a_poll_is_given_to_one_proposal_only() {
     let matching = Matching::new();
     let mut first = waiting(&matching, 1, 60);
     let _second = waiting(&matching, 2, 60);
-    let one = matching.reserve(&queue()).unwrap();
+    let one = matching.reserve(&queue()).pop().unwrap();
     let other = claim_queued(&matching).unwrap();
     assert_eq!(
         (one.poll.sequence, other.poll.sequence),
         (1, 2),
         "oldest first"
     );
-    assert!(matching.reserve(&queue()).is_none());
+    assert!(matching.reserve(&queue()).pop().is_none());
     assert!(claim_queued(&matching).is_none());
     assert_eq!(matching.assign(one.poll, &task()), Some(Ok(())));
     assert!(matches!(first.try_recv(), Ok(Polled::Task(_))));
@@ -88,24 +88,24 @@ async fn a_poll_is_given_to_one_proposal_only() {
 async fn an_unused_reservation_goes_back_to_the_head_and_looks_again() {
     let matching = Matching::new();
     let _first = waiting(&matching, 1, 60);
-    let one = matching.reserve(&queue()).unwrap();
+    let one = matching.reserve(&queue()).pop().unwrap();
     let _second = waiting(&matching, 2, 60);
     assert_eq!(matching.give_back(one.poll), Some(queue()));
-    assert_eq!(matching.reserve(&queue()).unwrap().poll.sequence, 1);
+    assert_eq!(matching.reserve(&queue()).pop().unwrap().poll.sequence, 1);
 }
 
 #[tokio::test(start_paused = true)]
 async fn a_task_of_a_poll_that_left_is_for_nobody() {
     let matching = Matching::new();
     let first = waiting(&matching, 1, 60);
-    let one = matching.reserve(&queue()).unwrap();
+    let one = matching.reserve(&queue()).pop().unwrap();
     assert!(!matching.leave(&queue(), one.poll), "it is held");
     drop(first);
     assert_eq!(matching.assign(one.poll, &task()), Some(Err(())));
     let second = waiting(&matching, 2, 60);
     drop(second);
     assert!(
-        matching.reserve(&queue()).is_none(),
+        matching.reserve(&queue()).pop().is_none(),
         "gone polls are not reserved"
     );
     assert_eq!(matching.counts(), (0, 0));
@@ -115,11 +115,11 @@ async fn a_task_of_a_poll_that_left_is_for_nobody() {
 async fn a_poll_that_soon_ends_is_claimed_for_but_not_reserved() {
     let matching = Matching::new();
     let _first = waiting(&matching, 1, 4);
-    let held = matching.reserve(&queue()).unwrap();
+    let held = matching.reserve(&queue()).pop().unwrap();
     assert!(matching.give_back(held.poll).is_some());
     tokio::time::advance(Duration::from_millis(2_001)).await;
     assert!(
-        matching.reserve(&queue()).is_none(),
+        matching.reserve(&queue()).pop().is_none(),
         "less than 2 s are left"
     );
     assert!(claim_queued(&matching).is_some());
@@ -131,10 +131,10 @@ async fn a_backlog_seen_empty_is_not_looked_at_again_until_a_task_comes() {
     let _first = waiting(&matching, 1, 60);
     assert!(look(&matching, 0).is_empty());
     assert!(!matching.request_backlog_scan(&queue()));
-    assert!(matching.begin_backlog_scan(&queue()).is_none());
+    assert!(matching.begin_backlog_scans(&queue()).pop().is_none());
     let claim = claim_queued(&matching).unwrap();
     assert_eq!(matching.give_back(claim.poll), Some(queue()));
-    assert!(matching.begin_backlog_scan(&queue()).is_some());
+    assert!(matching.begin_backlog_scans(&queue()).pop().is_some());
 }
 
 /// A late task of the held poll goes back to its queue: see `shard/office/tests.rs`.
@@ -143,7 +143,7 @@ async fn losing_the_office_ends_waiting_and_held_polls() {
     let matching = Matching::new();
     let mut held = waiting(&matching, 1, 60);
     let mut waits = waiting(&matching, 2, 60);
-    let reserved = matching.reserve(&queue()).unwrap();
+    let reserved = matching.reserve(&queue()).pop().unwrap();
     assert_eq!(matching.held(), [reserved.poll]);
     drop(matching);
     for poll in [&mut waits, &mut held] {
@@ -182,7 +182,10 @@ async fn a_task_left_to_a_claim_that_took_another_one_is_looked_for_again() {
     // The claim took the first task. Only the second is left, and the look expects the claim to take it.
     let _second = waiting(&matching, 2, 60);
     assert!(look(&matching, 1).is_empty());
-    assert!(matching.end_claim(&queue()), "the second task waits");
+    assert!(
+        matching.end_claim(queue().list(None)),
+        "the second task waits"
+    );
     assert_eq!(matching.assign(claim.poll, &task()), Some(Ok(())));
     assert!(matches!(first.try_recv(), Ok(Polled::Task(_))));
     assert_eq!(look(&matching, 1).len(), 1);
@@ -219,8 +222,8 @@ async fn a_sticky_task_whose_polls_left_before_the_look_is_watched() {
     let answer = matching.register(&poll, deadline, Timestamp(1)).unwrap();
     matching.task_queued(&sticky);
     drop(answer);
-    let before = matching.begin_backlog_scan(&sticky).unwrap();
-    assert!(matching.finish_backlog_scan(&sticky, before, 1).is_empty());
+    let before = matching.begin_backlog_scans(&sticky).pop().unwrap();
+    assert!(matching.finish_backlog_scan(&sticky, &before, 1).is_empty());
     tokio::time::advance(STICKY_GRACE).await;
     assert_eq!(matching.unattended(), std::slice::from_ref(&sticky));
 }
@@ -245,13 +248,13 @@ async fn a_limited_queue_gives_no_more_than_its_rate() {
         };
         answers.push(matching.register(&limited, deadline, Timestamp(1)));
     }
-    let taken = || std::iter::from_fn(|| matching.reserve(&queue())).count();
+    let taken = || std::iter::from_fn(|| matching.reserve(&queue()).pop()).count();
     assert_eq!(taken(), 2);
     assert_eq!(matching.reopened(), []);
     tokio::time::advance(Duration::from_millis(500)).await;
     assert_eq!(matching.reopened(), [queue()]);
     // A poll that gets no task costs nothing.
-    let held = matching.reserve(&queue()).unwrap();
+    let held = matching.reserve(&queue()).pop().unwrap();
     matching.give_back(held.poll);
     assert_eq!(taken(), 1);
     // An operator's limit beats that of the workers.
@@ -291,16 +294,25 @@ async fn one_poll_too_many_is_refused_until_another_leaves() {
 async fn a_full_queue_refuses_a_new_query_but_takes_one_back() {
     let matching = Matching::new();
     let query = |id: &str| {
-        DirectTask::Query(crate::queries::QueryTask {
-            run: RunRef::workflow(NamespaceNumber(1), "w".into(), 1),
-            id: id.to_owned(),
-            query: Default::default(),
-        })
+        DirectTask::Query(
+            crate::queries::QueryTask {
+                run: RunRef::workflow(NamespaceNumber(1), "w".into(), 1),
+                id: id.to_owned(),
+                query: Default::default(),
+            },
+            steadfast_engine::routing::Route::Target(0),
+        )
     };
-    for _ in 0..DIRECT_OF_QUEUE_MAX {
-        matching.offer_direct(&queue(), query("old")).unwrap();
+    for _ in 0..direct::DIRECT_OF_LIST_MAX {
+        matching
+            .offer_direct(&queue(), query("old"), Default::default())
+            .unwrap();
     }
-    assert!(matching.offer_direct(&queue(), query("new")).is_err());
+    assert!(
+        matching
+            .offer_direct(&queue(), query("new"), Default::default())
+            .is_err()
+    );
     matching.return_direct(&queue(), query("back"));
     assert!(matching.withdraw_direct(&queue(), "back"));
 }
@@ -350,4 +362,72 @@ async fn a_queue_recovers_from_a_worker_with_a_wrong_rate() {
         }
         assert!(claim_queued(&matching).is_some(), "{wrong}");
     }
+}
+
+fn version(build: usize) -> VersionId {
+    VersionId::new("d", &build.to_string())
+}
+
+fn waiting_as(matching: &Matching, sequence: u64, build: usize) -> oneshot::Receiver<Polled> {
+    let mut poll = poll(sequence);
+    poll.worker = WorkerVersion {
+        build_id: build.to_string(),
+        use_versioning: true,
+        deployment_name: "d".into(),
+    };
+    let deadline = Instant::now() + Duration::from_secs(60);
+    matching.register(&poll, deadline, Timestamp(1)).unwrap()
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_mutation_gets_one_poll_of_each_of_the_latest_versions() {
+    let matching = Matching::new();
+    let builds = (0..=claims::RESERVED_VERSIONS_MAX).flat_map(|build| [build, build]);
+    let polls = (1..).zip(builds);
+    let _polls: Vec<_> = polls
+        .map(|(id, build)| waiting_as(&matching, id, build))
+        .collect();
+    let reserved = matching.reserve(&queue()).into_iter();
+    let builds: Vec<_> = reserved.map(|it| it.worker.build_id).collect();
+    assert_eq!(builds, ["4", "3", "2", "1"]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_empty_list_hides_no_task_of_another_version() {
+    let matching = Matching::new();
+    let _first = waiting_as(&matching, 1, 1);
+    assert!(look(&matching, 0).is_empty());
+    assert!(!matching.request_backlog_scan(&queue()));
+    let _second = waiting_as(&matching, 2, 2);
+    assert!(matching.request_backlog_scan(&queue()));
+    assert_eq!(look(&matching, 2).len(), 1, "only version 2 gets its tasks");
+    assert_eq!(matching.claims(queue().list(Some(&version(2)))), 1);
+    assert_eq!(matching.claims(queue().list(Some(&version(1)))), 0);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_direct_task_waits_for_its_version_and_follows_the_routing() {
+    let matching = Matching::new();
+    let current = |build| steadfast_engine::deployment::QueueRouting {
+        current: Some(version(build)),
+        ..Default::default()
+    };
+    let (mut unversioned, mut second) = (waiting(&matching, 1, 60), waiting_as(&matching, 2, 2));
+    let task = DirectTask::Nexus("task".into());
+    matching.offer_direct(&queue(), task, current(1)).unwrap();
+    assert!(second.try_recv().is_err());
+    assert!(matching.set_routing(&queue(), current(2)));
+    assert!(matches!(second.try_recv(), Ok(Polled::Direct(_))));
+    assert!(unversioned.try_recv().is_err());
+}
+
+#[tokio::test(start_paused = true)]
+async fn waiting_polls_get_their_versions_when_the_engine_version_rises() {
+    let matching = Matching::new();
+    matching.follow_versions(false);
+    let _poll = waiting_as(&matching, 1, 1);
+    let scanned = || matching.begin_backlog_scans(&queue()).remove(0).version;
+    assert_eq!(scanned(), None);
+    matching.follow_versions(true);
+    assert_eq!(scanned(), Some(version(1)));
 }

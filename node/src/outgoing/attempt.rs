@@ -198,7 +198,14 @@ impl Attempt<'_> {
     ) -> Option<(CallOutcome, Option<Receipt>)> {
         add_headers(&mut request);
         let id = self.core.entropy.uuid();
-        let mut offered = Offered::new(self.office, (queue, id), request, times).ok()?;
+        let mut offered = Offered::new(
+            self.office,
+            &|| self.core.view(),
+            (queue, id),
+            request,
+            times,
+        )
+        .ok()?;
         match offered.answer().await {
             Ok((answer, receipt)) => {
                 Some((outcome::of(self.ready.call.kind, answer), Some(receipt)))

@@ -17,7 +17,7 @@ use steadfast_engine::rules::Rule;
 use steadfast_engine::{Fault, Mutation};
 use steadfast_proto::temporal::taskqueue::v1::RateLimitConfig;
 
-/// Limit of tasks that one look claims. The end of each claim requests the next look.
+/// Limit of tasks that one look claims in each list. The end of each claim requests the next look.
 const CLAIMS_MAX: usize = 64;
 /// The setting that lets the fairness keys of a queue take turns.
 const FAIRNESS_KEY: &str = "matching.enableFairness";
@@ -70,24 +70,25 @@ impl Core {
 
     /// Holds waiting polls for the queued tasks that no pending claim will take.
     pub(super) fn claims_of(&self, office: &Office, queue: &QueueKey) -> Vec<Claim> {
-        let Some(before) = office.matching.begin_backlog_scan(queue) else {
-            return Vec::new();
-        };
+        let scans = office.matching.begin_backlog_scans(queue);
+        let mut claims = Vec::new();
         if self.proposes_nothing(office) {
-            return Vec::new();
+            return claims;
         }
-        let found = self.find_claims(office, queue, before);
-        found.unwrap_or_else(|fault| {
-            tracing::error!(%fault, "a task queue cannot be read");
-            Vec::new()
-        })
+        for before in &scans {
+            match self.find_claims(office, queue, before) {
+                Ok(found) => claims.extend(found),
+                Err(fault) => tracing::error!(%fault, "a task queue cannot be read"),
+            }
+        }
+        claims
     }
 
     fn find_claims(
         &self,
         office: &Office,
         queue: &QueueKey,
-        before: BacklogScan,
+        before: &BacklogScan,
     ) -> Result<Vec<Claim>, Fault> {
         let (matching, view) = (&office.matching, self.view());
         let claims_max = self.sizes.batch(CLAIMS_MAX);
@@ -99,13 +100,17 @@ impl Core {
             return Ok(fair.claims);
         }
         let limit = before.claims + before.waiting.min(claims_max);
-        let backlog = queue::backlog(&view, queue, limit)?;
+        let backlog = queue::list_backlog(&view, queue.list(before.version.as_ref()), limit)?;
         Ok(matching.finish_backlog_scan(queue, before, backlog.count))
     }
 
     /// Encodes a claim for a held poll, and adds it to the pending proposals. Returns its sequence number and its bytes.
     pub(super) fn encode_claim(&self, office: &Office, claim: Claim) -> Option<(u64, Vec<u8>)> {
-        let Claim { reservation, task } = claim;
+        let Claim {
+            reservation,
+            version,
+            task,
+        } = claim;
         let (queue, poll) = (reservation.queue.clone(), reservation.poll);
         let mutation = match task {
             Some(task) => Mutation::ClaimQueuedTask { reservation, task },
@@ -122,14 +127,14 @@ impl Core {
                         answer: None,
                         _admitted: None,
                         polls: vec![poll],
-                        claim: Some(queue),
+                        claim: Some((queue, version)),
                     },
                 );
                 Some((sequence, bytes))
             }
             Err(error) => {
                 tracing::error!(%error, "a claim was not proposed");
-                office.matching.end_claim(&queue);
+                office.matching.end_claim(queue.list(version.as_ref()));
                 // Requests no new look, because the same claim would fail again.
                 office.matching.give_back(poll);
                 None

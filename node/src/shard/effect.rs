@@ -48,7 +48,10 @@ impl Core {
                     }
                 }
                 (Effect::ApiKeyRevoked, _) => self.revocations.send_replace(()),
-                (Effect::TaskQueued { queue } | Effect::RoutingChanged(queue), Some(office)) => {
+                (Effect::RoutingChanged(queue), Some(office)) => {
+                    office.route_direct(&|| self.view(), &queue)
+                }
+                (Effect::TaskQueued { queue }, Some(office)) => {
                     office.matching.task_queued(&queue);
                     self.request_claims(office, &queue);
                 }

@@ -8,6 +8,7 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 use steadfast_engine::id::QueueKey;
 use steadfast_engine::read::namespace;
+use steadfast_engine::rules::Rule;
 use steadfast_engine::tables::Meta;
 use steadfast_engine::{Fault, Mutation, Timestamp};
 use tokio::time::{Instant, sleep, timeout};
@@ -142,6 +143,7 @@ async fn lead(core: &Core, office: &Office, meta: &Meta) {
         return;
     }
     core.limit_rates(office);
+    follow_versions(core, office);
     core.open_office(office);
     tokio::join!(
         timers::run(core, office),
@@ -230,6 +232,7 @@ async fn watch_queues(core: &Core, office: &Office) {
     let mut swept = Instant::now();
     loop {
         sleep(UNATTENDED_CHECK_INTERVAL).await;
+        follow_versions(core, office);
         if swept.elapsed() >= SWEEP_INTERVAL {
             swept = Instant::now();
             office.matching.sweep();
@@ -245,6 +248,15 @@ async fn watch_queues(core: &Core, office: &Office) {
                 Err(fault) => tracing::error!(%fault, "a task queue cannot be read"),
             }
         }
+    }
+}
+
+/// Tells the matching whether the engine version in force has deployments.
+fn follow_versions(core: &Core, office: &Office) {
+    if let Ok(meta) = namespace::meta(&core.view()) {
+        office
+            .matching
+            .follow_versions(meta.follows(Rule::WorkerDeployments));
     }
 }
 

@@ -159,10 +159,11 @@ impl Core {
             self.telemetry.unknown.add(1);
         }
         let claimed = waiting.claim.clone();
-        if let (Some(queue), Err(_)) = (&claimed, &outcome) {
+        if let (Some((queue, _)), Err(_)) = (&claimed, &outcome) {
             office.matching.read_again(queue);
         }
-        let again = claimed.filter(|queue| office.matching.end_claim(queue));
+        let again =
+            claimed.filter(|(queue, of)| office.matching.end_claim(queue.list(of.as_ref())));
         for poll in waiting.finish(outcome) {
             if !used.contains(&poll)
                 && let Some(queue) = office.matching.give_back(poll)
@@ -170,7 +171,7 @@ impl Core {
                 self.request_claims(office, &queue);
             }
         }
-        if let Some(queue) = again {
+        if let Some((queue, _)) = again {
             self.request_claims(office, &queue);
         }
     }
@@ -337,7 +338,7 @@ impl Batch {
     ) {
         let reservations: Vec<Reservation> = wanted
             .iter()
-            .filter_map(|queue| office.matching.reserve(queue))
+            .flat_map(|queue| office.matching.reserve(queue))
             .collect();
         if !reservations.is_empty() {
             core.telemetry.reservations.add(reservations.len() as u64);

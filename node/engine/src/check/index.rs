@@ -9,9 +9,7 @@ use crate::tables::keys::{
     activity_key, due_prefix, due_time, namespace_key, namespace_name_key, namespace_prefix,
     queue_of_key, queues_prefix, timer_key, visibility_key,
 };
-use crate::tables::{
-    ActivityState, Due, DueKind, Meta, QueueTask, Record, Run, Tables, WorkflowTaskPhase, keys,
-};
+use crate::tables::{ActivityState, Due, DueKind, Meta, QueueTask, Record, Run, Tables, keys};
 use crate::task_queue::parts_of_number;
 use crate::time::Timestamp;
 use std::collections::{BTreeMap, BTreeSet};
@@ -60,11 +58,7 @@ fn check_queues(
         };
         let is_current = match kind {
             TaskKind::Workflow => run.workflow_task.as_ref().is_some_and(|task| {
-                let queued = match task.phase {
-                    WorkflowTaskPhase::Scheduled { task } => task,
-                    WorkflowTaskPhase::Started { .. } => task.returned,
-                };
-                queued == sequence && i64::try_from(task.number) == Ok(entry.subject)
+                task.queued_number() == sequence && i64::try_from(task.number) == Ok(entry.subject)
             }),
             TaskKind::Nexus => false,
             TaskKind::Activity => {
@@ -166,8 +160,10 @@ fn is_due_item_current(
         | DueKind::ScheduledWorkflowClosed { .. }
         | DueKind::NamespaceDeletion { .. }
         | DueKind::SearchIndex
+        | DueKind::RouteTasks(_)
         | DueKind::Drainage(_)
         | DueKind::RepairAll { .. } => false,
+        DueKind::RouteActivities { .. } => true,
         // The retry of a call that has ended is dropped when its time comes.
         DueKind::Repair { .. } | DueKind::CallRetry { .. } => true,
     })

@@ -6,6 +6,7 @@ use super::{CommandError, CommandHead, Completion};
 use crate::event::Attributes;
 use crate::execution::{Closing, Continuation, Execution, TASK_TIMEOUT_MAX};
 use crate::retry;
+use crate::routing::inheritance::{Heir, inherit};
 use crate::rules::Rule;
 use crate::search_attribute::{self, SearchAttributeError};
 use crate::tables::{Run, RunTimes};
@@ -48,6 +49,8 @@ pub(super) fn apply(
     };
     let mut started = started_attributes(execution, &attributes, policy, search_attributes.clone());
     started.completion_callbacks = execution.pass_callbacks_on()?;
+    let heir = Heir::ContinuedRun(attributes.initial_versioning_behavior());
+    inherit(execution.set, &execution.run, heir, &mut started)?;
     let next = execution.next_run(started, continuation)?;
     let new_execution_run_id = next.run_id().to_owned();
     completion.next_run = Some(next);

@@ -9,6 +9,7 @@ use crate::id::{NamespaceNumber, uuid_text};
 use crate::priority;
 use crate::proto::Proto;
 use crate::retry;
+use crate::routing::VersionOverride;
 use crate::rules::Rule;
 use crate::search_attribute::{self, SearchAttributeError};
 use crate::tables::{Child, Namespace, StartChild};
@@ -22,6 +23,7 @@ use steadfast_proto::temporal::enums::v1::{
 use steadfast_proto::temporal::history::v1::StartChildWorkflowExecutionInitiatedEventAttributes;
 use steadfast_proto::temporal::sdk::v1::UserMetadata;
 use steadfast_proto::temporal::taskqueue::v1::TaskQueue;
+use steadfast_proto::temporal::workflow::v1::VersioningOverride;
 
 const CAUSE: Cause = Cause::BadStartChildExecutionAttributes;
 
@@ -38,6 +40,7 @@ pub(super) fn apply(
     let search_attributes = typed_search_attributes(execution, &namespace, &attributes)?;
     let search_attributes = execution.set.search_attributes_for_event(search_attributes);
     check_sizes(execution, &attributes)?;
+    let versioning_override = checked_override(execution, &attributes)?;
     let (pending, pending_max) = (
         execution.run.pending_children,
         execution.limits.pending_children_max,
@@ -52,6 +55,7 @@ pub(super) fn apply(
     let initiated = StartChildWorkflowExecutionInitiatedEventAttributes {
         retry_policy,
         search_attributes,
+        versioning_override,
         ..initiated_attributes(execution, completion, &namespace, attributes)
     };
     let user_metadata = head.user_metadata.as_ref().map(Proto::detached);
@@ -64,6 +68,23 @@ pub(super) fn apply(
     let start = message(execution, child.namespace, &initiated, user_metadata);
     execution.initiate_child(child, start);
     Ok(())
+}
+
+/// Checks the form of the child's override. The start checks its version.
+fn checked_override(
+    execution: &Execution<'_, '_>,
+    attributes: &StartChildWorkflowExecutionCommandAttributes,
+) -> Result<Option<VersioningOverride>, CommandError> {
+    let given = attributes.versioning_override.as_ref();
+    let given = given.filter(|_| execution.set.follows(Rule::WorkerDeployments));
+    match given.map(VersionOverride::read).transpose() {
+        Ok(chosen) => Ok(chosen.map(|chosen| chosen.to_proto())),
+        Err(text) => {
+            let text =
+                format!("Invalid VersioningOverride on StartChildWorkflowExecutionCommand: {text}");
+            Err(CommandError::bad(CAUSE, text))
+        }
+    }
 }
 
 /// Returns the start request for a child's initiated event.

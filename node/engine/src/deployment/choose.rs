@@ -2,9 +2,9 @@
 
 use super::change::{Choice, Open, missing_deployment};
 use super::{VersionId, drainage, put_version, queue_routing};
-use crate::effect::Effect;
 use crate::id::QueueKey;
 use crate::reply::{Fault, Refusal, Stop};
+use crate::routing::backlog::routing_changed;
 use crate::tables::DeploymentRouting;
 use std::collections::BTreeSet;
 
@@ -151,7 +151,7 @@ impl Open<'_, '_> {
         }
         for (name, kind) in queues {
             let queue = QueueKey::new(self.namespace, kind, &name);
-            self.set.effects.push(Effect::RoutingChanged(queue));
+            routing_changed(self.set, queue)?;
         }
         Ok(())
     }

@@ -11,6 +11,8 @@ pub struct DeploymentSettings {
     pub is_enabled: bool,
     /// Whether an override makes a drained or inactive version drain again.
     pub reactivates: bool,
+    /// Whether started events tell a pinned workflow that its queue has another version.
+    pub sends_target_change: bool,
     pub deployments_max: usize,
     pub versions_max: usize,
     pub queues_in_version_max: usize,
@@ -28,6 +30,7 @@ impl Default for DeploymentSettings {
         Self {
             is_enabled: true,
             reactivates: true,
+            sends_target_change: true,
             deployments_max: 100,
             versions_max: 100,
             queues_in_version_max: 100,

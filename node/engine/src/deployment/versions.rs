@@ -3,10 +3,10 @@
 use super::change::{Open, exhausted, missing_deployment, missing_workflow};
 use super::routing::with_members;
 use super::{compute, drainage, put_version};
-use crate::effect::Effect;
 use crate::id::{QueueKey, TaskKind};
 use crate::proto::Proto;
 use crate::reply::{Fault, Refusal, Stop};
+use crate::routing::backlog::routing_changed;
 use crate::tables::{DeploymentVersion, Record, keys};
 use std::collections::BTreeSet;
 use steadfast_proto::temporal::compute::v1::ComputeConfig;
@@ -49,7 +49,7 @@ impl Open<'_, '_> {
             keys::queue_versions_key(&queue),
             Record::QueueVersions(members),
         );
-        self.set.effects.push(Effect::RoutingChanged(queue));
+        routing_changed(self.set, queue)?;
         put_version(self.set, self.namespace, version);
         Ok(())
     }
@@ -174,7 +174,7 @@ impl Open<'_, '_> {
             } else {
                 self.set.put(key, Record::QueueVersions(members));
             }
-            self.set.effects.push(Effect::RoutingChanged(queue));
+            routing_changed(self.set, queue)?;
         }
         self.set
             .delete(keys::version_key(self.namespace, &version.id));

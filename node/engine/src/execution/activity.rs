@@ -34,23 +34,23 @@ mod ending;
 mod events;
 pub(crate) mod operate;
 pub(crate) mod options;
+mod queueing;
 mod target;
 pub(crate) mod timeout;
 
 pub(crate) use ending::{cancel, complete, cut_failure, fail, server_failure, withdraw};
+pub(crate) use queueing::{claim_for_version, dispatch, route_again, route_all_again};
 pub(crate) use target::{FoundActivity, find};
 
 use super::Execution;
-use crate::effect::{AssignedActivityTask, AssignedTask, Effect};
+use crate::effect::{AssignedActivityTask, AssignedTask};
 use crate::id::{ExecutionKind, PollId, QueueKey, Reservation, TaskKind, WorkerVersion};
 use crate::mutation::TaskToken;
 use crate::owner::Owner;
-use crate::priority;
 use crate::proto::Proto;
 use crate::reply::Fault;
 use crate::rules::Rule;
 use crate::tables::{Activity, ActivityFields, ActivityState, Record, keys, wrong_record};
-use crate::task_queue;
 use crate::time::{Span, Timestamp};
 use steadfast_planted::{Bug, planted};
 use steadfast_proto::temporal::history::v1::ActivityTaskScheduledEventAttributes;
@@ -179,36 +179,6 @@ pub(crate) fn store_with_due_times<'tables>(
     put(owner, activity);
 }
 
-/// Hands a queued activity to a waiting poller, or puts it into its queue. That of a paused workflow
-/// waits outside of the queue.
-pub(crate) fn dispatch<'tables>(
-    owner: &mut impl Owner<'tables>,
-    mut activity: Box<Activity>,
-) -> Result<(), Fault> {
-    if owner.is_paused() {
-        activity.state = ActivityState::Queued { task: 0 };
-        put(owner, activity);
-        return Ok(());
-    }
-    let queue = queue_of(owner, &activity);
-    let priority = priority::merged(activity.scheduled.priority.as_ref(), owner.priority());
-    let reservation = task_queue::take_reservation(owner.set_mut(), &queue, priority.as_ref())?;
-    if let Some(reservation) = reservation {
-        // The claim counts as a separate state transition, as when a poll claims the task.
-        owner.count_transition();
-        let task = claim(owner, activity, Starter::from(&reservation));
-        let task = Box::new(AssignedTask::Activity(task));
-        let effect = Effect::TaskAssigned { reservation, task };
-        owner.set_mut().effects.push(effect);
-        return Ok(());
-    }
-    let (run, subject) = (owner.reference().clone(), activity.scheduled_event_id);
-    let task = task_queue::push(owner.set_mut(), &queue, run, subject, priority.as_ref());
-    activity.state = ActivityState::Queued { task };
-    put(owner, activity);
-    Ok(())
-}
-
 /// Stores an activity that was just scheduled until all commands of its workflow task are applied.
 pub(crate) fn store_undispatched(execution: &mut Execution<'_, '_>, activity: Box<Activity>) {
     put(execution, activity);
@@ -290,6 +260,8 @@ fn start<'tables>(
     activity.heartbeat_at = Timestamp(0);
     activity.started_identity = starter.identity;
     activity.started_poll = Some(starter.poll);
+    activity.added.queued_for = None;
+    activity.added.last_version = owner.set().poller_version(&starter.version);
     activity.started_version = starter.version;
     timeout::arm_worker_timeouts(owner, &mut activity);
     let task = build_assigned_task(owner, &activity);

@@ -31,6 +31,7 @@ impl Execution<'_, '_> {
     pub fn close(&mut self, closing: Closing) -> Result<(), Fault> {
         assert!(self.is_open(), "a run closes once");
         self.end_task();
+        self.end_versioning();
         self.drop_buffered()?;
         self.send_close_messages(&closing.event.attributes, &closing.new_execution_run_id)?;
         if closing.new_execution_run_id.is_empty() && !self.leaves_schedule {

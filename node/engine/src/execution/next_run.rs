@@ -8,6 +8,7 @@ use crate::id::{RunRef, run_number};
 use crate::read::history::decode_events;
 use crate::reply::Fault;
 use crate::retry;
+use crate::routing::inheritance::{Heir, inherit};
 use crate::rules::Rule;
 use crate::tables::{Record, WriteSet, keys};
 use crate::time::{Span, Timestamp};
@@ -189,8 +190,11 @@ impl Execution<'_, '_> {
         continuation: Continuation,
     ) -> Result<NextRun, Fault> {
         let mut started = self.started_attributes_of_run()?;
+        let is_retry = continuation.initiator == ContinueAsNewInitiator::Retry;
+        let heir = if is_retry { Heir::Retry } else { Heir::CronRun };
+        inherit(self.set, &self.run, heir, &mut started)?;
         started.completion_callbacks.clear();
-        if continuation.initiator == ContinueAsNewInitiator::Retry {
+        if is_retry {
             started.completion_callbacks = self.pass_callbacks_on()?;
         }
         self.next_run(started, continuation)

@@ -6,6 +6,7 @@ use crate::event::{Attributes, NewEvent};
 use crate::id::RunRef;
 use crate::proto::Proto;
 use crate::reply::Fault;
+use crate::routing::inheritance;
 use crate::rules::Rule;
 use crate::tables::{
     BranchPart, DueKind, ParentRef, RetryState, Run, RunFields, RunTimes, ScheduleRef,
@@ -77,6 +78,7 @@ impl<'set, 'tables> Execution<'set, 'tables> {
         let run = Box::new(new_run(&opening, set.now, keeps_links));
         let mut execution = Self::new(set, run)?;
         execution.is_new = true;
+        execution.begin_versioning()?;
         execution.add_callbacks(&opening.request_id, &opening.started.completion_callbacks);
         let mut started = NewEvent::from(Attributes::WorkflowExecutionStartedEventAttributes(
             opening.started,
@@ -204,6 +206,7 @@ pub(super) fn new_run(opening: &Opening, now: Timestamp, is_newest: bool) -> Run
             links,
             schedule: opening.schedule.clone(),
             versioning_override: started.versioning_override.clone().filter(|_| is_newest),
+            versioning: inheritance::inherited(started),
             zero_execution_timeout: is_zero(started.workflow_execution_timeout.as_ref()),
             zero_run_timeout: is_zero(started.workflow_run_timeout.as_ref()),
             ..RunFields::default()

@@ -8,9 +8,9 @@ use crate::rules::Rule;
 use crate::tables::{Activity, Record, Records, keys, wrong_record};
 use std::collections::BTreeMap;
 
-const BUILD_IDS: &str = "BuildIds";
+pub(super) const BUILD_IDS: &str = "BuildIds";
 const BINARY_CHECKSUMS: &str = "BinaryChecksums";
-const UNVERSIONED: &str = "unversioned";
+pub(super) const UNVERSIONED: &str = "unversioned";
 /// Limits the listed builds. The oldest build makes room for a new one.
 const BUILDS_MAX: usize = 20;
 
@@ -27,7 +27,7 @@ pub(crate) fn is_set_by_server(name: &str) -> bool {
 impl Execution<'_, '_> {
     /// Adds the build of a worker that completed a workflow task without versioning.
     pub(crate) fn note_build_id(&mut self, build_id: Option<&str>) {
-        let mut builds = self.build_ids();
+        let mut builds = self.keyword_list(BUILD_IDS);
         let before = builds.len();
         let keeps_newest = self.set.follows(Rule::NewestBuildIds);
         let mut note = |build: String| {
@@ -48,8 +48,8 @@ impl Execution<'_, '_> {
         }
     }
 
-    fn build_ids(&self) -> Vec<String> {
-        let known = self.run.search_attributes.get(BUILD_IDS);
+    pub(super) fn keyword_list(&self, name: &str) -> Vec<String> {
+        let known = self.run.search_attributes.get(name);
         known
             .and_then(|payload| serde_json::from_slice(&payload.data).ok())
             .unwrap_or_default()

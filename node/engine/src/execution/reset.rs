@@ -148,6 +148,7 @@ impl<'set, 'tables> Execution<'set, 'tables> {
         let times = run.times;
         let mut execution = Self::new(set, run)?;
         execution.is_new = true;
+        execution.begin_versioning()?;
         execution.record_branch_uses();
         execution.add_callbacks(&opening.request_id, &opening.started.completion_callbacks);
         execution.remember_request(&opening.request_id, EventType::WorkflowExecutionStarted, 1);

@@ -40,13 +40,14 @@ pub use ends::TaskFailure;
 pub(crate) use events::{INLINE_REQUEST_ID, poll_request_id};
 
 use super::Execution;
+use crate::deployment::VersionId;
 use crate::effect::AssignedWorkflowTask;
 use crate::id::{PollId, QueueKey, Reservation, TaskKind};
 use crate::mutation::TaskToken;
 use crate::reply::Fault;
 use crate::rules::Rule;
 use crate::tables::{DueKind, QueueTask, WorkflowTask, WorkflowTaskKind, WorkflowTaskPhase, keys};
-use crate::task_queue;
+use crate::task_queue::{self, NewTask};
 use crate::time::{Span, Timestamp};
 use bytes::Bytes;
 use steadfast_proto::temporal::common::v1::WorkerVersionStamp;
@@ -177,17 +178,32 @@ impl Execution<'_, '_> {
         Span(timeout.0 + growth.0 - jitter)
     }
 
-    pub(crate) fn queue_workflow_task(&mut self, queue: &QueueKey) {
-        let Some(task) = self.run.workflow_task.as_mut() else {
+    /// Puts the workflow task into the list of this version.
+    pub(crate) fn queue_workflow_task(&mut self, version: Option<VersionId>, queued_at: Timestamp) {
+        let run = &mut *self.run;
+        let Some(task) = run.workflow_task.as_mut() else {
             return;
         };
-        let subject = i64::try_from(task.number).unwrap_or(i64::MAX);
-        let (run, priority) = (self.run.run.clone(), self.run.priority.as_deref());
-        let sequence = task_queue::push(self.set, queue, run, subject, priority);
+        let queue = QueueKey::new(run.run.namespace, TaskKind::Workflow, &task.queue);
+        let waiting = NewTask {
+            run: run.run.clone(),
+            subject: i64::try_from(task.number).unwrap_or(i64::MAX),
+            priority: run.priority.as_deref(),
+            queued_at,
+        };
+        let sequence = task_queue::push(self.set, queue.list(version.as_ref()), waiting);
+        run.added.queued_for = version;
         match &mut task.phase {
             WorkflowTaskPhase::Scheduled { task } => *task = sequence,
             WorkflowTaskPhase::Started { .. } => task.returned = sequence,
         }
+    }
+
+    /// Removes the entry of the workflow task from the queue with this name.
+    pub(super) fn remove_from_queue(&mut self, name: &str, number: u64) {
+        let queue = self.workflow_queue(name);
+        let list = queue.list(self.run.added.queued_for.as_ref());
+        task_queue::remove(self.set, list, number);
     }
 
     /// Returns whether a queue's entry belongs to the run's waiting workflow task.
@@ -221,6 +237,7 @@ impl Execution<'_, '_> {
         {
             self.run.sticky = None;
         }
+        self.meet_poller(self.set.poller_version(&reservation.worker))?;
         let version = self.set.version_stamp(&reservation.worker);
         self.start_task(&reservation.identity, Some(reservation.poll), version, true)
     }

@@ -15,6 +15,7 @@ const INTERVAL_MIN: Span = Span::millis(100);
 pub(super) enum DeploymentKey {
     Enabled,
     Reactivates,
+    SendsTargetChange,
     Deployments,
     Versions,
     QueuesInVersion,
@@ -31,6 +32,7 @@ impl DeploymentKey {
         match self {
             Self::Enabled => to.is_enabled = switch()?,
             Self::Reactivates => to.reactivates = switch()?,
+            Self::SendsTargetChange => to.sends_target_change = switch()?,
             Self::Deployments => to.deployments_max = count()?,
             Self::Versions => to.versions_max = count()?,
             Self::QueuesInVersion => to.queues_in_version_max = count()?,

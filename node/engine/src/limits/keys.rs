@@ -98,6 +98,7 @@ keys! {
     TaskQueue Plain "matching.enableFairness";
     Namespace Deployment "system.enableDeploymentVersions" => DeploymentKey::Enabled;
     Namespace Deployment "history.enableVersionReactivationSignals" => DeploymentKey::Reactivates;
+    Namespace Deployment "system.enableSendTargetVersionChanged" => DeploymentKey::SendsTargetChange;
     Namespace Deployment "matching.maxDeployments" => DeploymentKey::Deployments;
     Namespace Deployment "matching.maxVersionsInDeployment" => DeploymentKey::Versions;
     Namespace Deployment "matching.maxTaskQueuesInDeploymentVersion" => DeploymentKey::QueuesInVersion;

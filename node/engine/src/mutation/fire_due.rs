@@ -18,6 +18,7 @@ use crate::quarantine;
 use crate::read;
 use crate::repair;
 use crate::reply::{Fault, Refusal, Reply, Stop};
+use crate::routing;
 use crate::rules::Rule;
 use crate::schedule::{self, Disk};
 use crate::tables::{Due, DueKind, Key, Record, Tables, WriteSet, keys, wrong_record};
@@ -65,6 +66,8 @@ impl FireDue<'_> {
             deployment::check_drainage(set, due.run.namespace, version)?;
         } else if due.kind == DueKind::SearchIndex {
             visibility::continue_index(set)?;
+        } else if let DueKind::RouteTasks(tasks) = due.kind {
+            routing::backlog::route(set, tasks)?;
         } else if let DueKind::Repair { from } = due.kind {
             repair::one(set, &due.run, from)?;
         } else if let DueKind::RepairAll { from } = due.kind {
@@ -134,6 +137,8 @@ impl Handler for FireDue<'_> {
             DueKind::Retention
             | DueKind::NamespaceDeletion { .. }
             | DueKind::SearchIndex
+            | DueKind::RouteTasks(_)
+            | DueKind::RouteActivities { .. }
             | DueKind::Drainage(_)
             | DueKind::CallRetry { .. }
             | DueKind::Repair { .. }
@@ -184,6 +189,11 @@ fn fire(mut execution: Execution<'_, '_>, key: &Key, due: Due) -> Result<(), Fau
         DueKind::WorkflowTaskStartToClose { task } => {
             workflow::time_out_started_task(execution, task)
         }
+        DueKind::RouteActivities { from } => {
+            activity::route_all_again(&mut execution, from)?;
+            execution.store();
+            Ok(())
+        }
         DueKind::FirstWorkflowTask => workflow::schedule_first_task(execution),
         DueKind::RunTimeout | DueKind::ExecutionTimeout => workflow::time_out_run(execution),
         DueKind::ActivityScheduleToStart { .. }
@@ -201,6 +211,7 @@ fn fire(mut execution: Execution<'_, '_>, key: &Key, due: Due) -> Result<(), Fau
         | DueKind::ScheduledWorkflowClosed { .. }
         | DueKind::NamespaceDeletion { .. }
         | DueKind::SearchIndex
+        | DueKind::RouteTasks(_)
         | DueKind::Drainage(_)
         | DueKind::CallRetry { .. }
         | DueKind::Repair { .. }

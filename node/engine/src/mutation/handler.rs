@@ -6,6 +6,7 @@
 use super::Mutation;
 use crate::id::{QueueKey, RunRef};
 use crate::reply::{Fault, Refusal, Reply, Stop};
+use crate::routing;
 use crate::rules::Rule;
 use crate::tables::{Tables, WriteSet};
 
@@ -51,7 +52,10 @@ impl Mutation {
     /// # Errors
     /// A refusal that names the limit.
     pub fn admit(&self, tables: &dyn Tables) -> Result<(), Refusal> {
-        match self.check(tables) {
+        match self
+            .check(tables)
+            .and_then(|()| routing::admit(self, tables))
+        {
             Err(Stop::Refused(refusal) | Stop::RefusedWithChanges(refusal)) => Err(refusal),
             // `apply` meets the same fault, and reports it.
             Ok(()) | Err(Stop::Faulted(_)) => Ok(()),

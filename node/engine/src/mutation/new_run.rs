@@ -1,13 +1,16 @@
 //! Makes a new run from a start request: fills in time-outs, policies and back-off.
 
 use crate::cron::{Cron, CronError};
+use crate::deployment::VersionId;
 use crate::execution::{Execution, Opening, child, new_run_id, start_timeouts};
-use crate::id::RunRef;
+use crate::id::{QueueKey, RunRef, TaskKind};
 use crate::reply::{Fault, Refusal, Stop};
 use crate::retry;
+use crate::routing::inheritance::{Heir, inherit};
+use crate::routing::{VersionOverride, accept_override};
 use crate::rules::Rule;
 use crate::search_attribute;
-use crate::tables::{Limits, Namespace, ParentRef, ScheduleRef, StartChild, WriteSet};
+use crate::tables::{Limits, Namespace, ParentRef, Run, ScheduleRef, StartChild, WriteSet};
 use crate::time::Span;
 use prost::Message;
 use steadfast_proto::temporal::common::v1::{Link, Memo, SearchAttributes};
@@ -31,7 +34,9 @@ pub(super) fn open_new_run<'set, 'tables>(
     set: &'set mut WriteSet<'tables>,
     new_run: NewRun,
 ) -> Result<Execution<'set, 'tables>, Fault> {
-    Execution::open(set, new_run.opening)
+    let mut execution = Execution::open(set, new_run.opening)?;
+    execution.reactivate_override()?;
+    Ok(execution)
 }
 
 /// The fields that all ways to start share, apart from the started event.
@@ -83,7 +88,7 @@ impl NewRun {
             start_delay: Span::from_proto(request.workflow_start_delay.as_ref()),
             user_metadata: request.user_metadata.clone(),
             links: request.links.clone(),
-            eager: request.request_eager_execution,
+            eager: request.request_eager_execution && may_start_eagerly(set, request),
         };
         Self::new(set, namespace, request, started)
     }
@@ -142,6 +147,7 @@ impl NewRun {
             memo: initiated.memo.clone(),
             search_attributes: initiated.search_attributes.clone(),
             header: initiated.header.clone(),
+            versioning_override: initiated.versioning_override.clone(),
             priority: start.priority.as_ref().map(|priority| priority.0.clone()),
             ..WorkflowExecutionStartedEventAttributes::default()
         };
@@ -173,6 +179,10 @@ impl NewRun {
         started.memo = set.memo_for_event(started.memo.take());
         fill_in_timeouts(set, &mut started);
         let name = started.task_queue.take().unwrap_or_default().name;
+        if let Some(given) = &mut started.versioning_override {
+            let queue = QueueKey::new(namespace.number, TaskKind::Workflow, &name);
+            accept_override(set, &queue, given)?;
+        }
         let kind = TaskQueueKind::Normal.into();
         started.task_queue = Some(TaskQueue {
             name,
@@ -219,6 +229,14 @@ impl NewRun {
         Ok(Self { run_id, opening })
     }
 
+    /// Gives a child the version of its parent.
+    pub(super) fn inherit_from(&mut self, set: &WriteSet<'_>, parent: &Run) -> Result<(), Fault> {
+        if parent.run.namespace != self.opening.run.namespace {
+            return Ok(());
+        }
+        inherit(set, parent, Heir::Child, &mut self.opening.started)
+    }
+
     /// Returns whether the caller of the start gets the first workflow task.
     pub(super) fn is_eager(&self) -> bool {
         self.opening.started.eager_execution_accepted
@@ -229,6 +247,16 @@ impl NewRun {
         self.opening.schedule = Some(schedule);
         self
     }
+}
+
+/// Returns false if an override pins the run to another version than that of the caller's worker.
+fn may_start_eagerly(set: &WriteSet<'_>, request: &StartWorkflowExecutionRequest) -> bool {
+    let given = request.versioning_override.as_ref();
+    let given = given.filter(|_| set.follows(Rule::WorkerDeployments));
+    let chosen = given.and_then(|given| VersionOverride::read(given).ok());
+    let pinned = chosen.as_ref().and_then(VersionOverride::version);
+    let worker = request.eager_worker_deployment_options.as_ref();
+    pinned.is_none() || pinned == worker.and_then(VersionId::of_options).as_ref()
 }
 
 fn first_cron_backoff(set: &WriteSet<'_>, schedule: &str) -> Result<Span, Refusal> {

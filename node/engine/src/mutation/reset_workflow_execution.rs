@@ -2,6 +2,7 @@
 
 use super::handler::{Handler, Source};
 use super::target;
+use super::update_workflow_execution_options::update as update_options;
 use crate::execution::{Execution, Fork, ReapplyFilter, namespace_of};
 use crate::id::{ExecutionKind, QueueKey};
 use crate::read;
@@ -9,13 +10,17 @@ use crate::reply::{Fault, Refusal, Reply, Stop};
 use crate::rules::Rule;
 use crate::tables::{Record, Run, Tables, WriteSet, keys};
 use steadfast_proto::temporal::workflow::v1::PostResetOperation;
-use steadfast_proto::temporal::workflow::v1::post_reset_operation::Variant;
+use steadfast_proto::temporal::workflow::v1::post_reset_operation::{
+    UpdateWorkflowOptions, Variant,
+};
 use steadfast_proto::temporal::workflowservice::v1::ResetWorkflowExecutionRequest;
 
 /// Identity in the event that ends the replaced run.
 const HISTORY_RESETTER: &str = "history-resetter";
 /// Limits the runs before the current one in which a repeated reset looks for its request id.
 const EARLIER_RUNS_MAX: usize = 100;
+/// Limits the operations after one reset. Each can move the run's waiting activities.
+const POST_OPERATIONS_MAX: usize = 10;
 
 pub(super) struct ResetWorkflowExecution<'a>(pub(super) &'a ResetWorkflowExecutionRequest);
 
@@ -51,7 +56,7 @@ impl Handler for ResetWorkflowExecution<'_> {
             let text = "Workflow task finish ID must be > 1 && <= workflow last event ID.";
             return Err(Refusal::InvalidArgument(text.to_owned()).into());
         }
-        check_post_operations(&request.post_reset_operations)?;
+        let updates = post_operations(set, &request.post_reset_operations)?;
         let (parent, schedule) = (base.parent.clone(), base.added.schedule.clone());
         let first_run_id = base.first_execution_run_id.clone();
         let (base, current) = (base.run.clone(), current.run.clone());
@@ -83,6 +88,11 @@ impl Handler for ResetWorkflowExecution<'_> {
             reapply: reapply_filter(request),
         };
         let mut execution = Execution::fork(set, &fork)?;
+        for update in updates {
+            let given = update.workflow_execution_options.as_ref();
+            let mask = update.update_mask.as_ref();
+            update_options(&mut execution, given, mask, &request.identity)?;
+        }
         execution.schedule_workflow_task()?;
         let run_id = execution.run.run_id.clone();
         let new_run = execution.run.run.clone();
@@ -147,24 +157,32 @@ fn note_reset(set: &mut WriteSet<'_>, mut base: Box<Run>, run_id: &str) {
     set.put(keys::run_key(&base.run.clone()), Record::Run(base));
 }
 
-/// Refuses operations that follow a reset. Temporal supports only changes of options, which need
-/// versioning overrides.
-fn check_post_operations(operations: &[PostResetOperation]) -> Result<(), Refusal> {
+/// Returns the changes of options that follow a reset. Temporal supports no other operation.
+fn post_operations<'a>(
+    set: &WriteSet<'_>,
+    operations: &'a [PostResetOperation],
+) -> Result<Vec<&'a UpdateWorkflowOptions>, Refusal> {
     let unsupported = |name: &str| {
         let text = format!("unsupported post reset operation: {name}");
         Err(Refusal::InvalidArgument(text))
     };
-    let Some(operation) = operations.first() else {
-        return Ok(());
-    };
-    match operation.variant {
-        None => unsupported("<nil>"),
-        Some(Variant::SignalWorkflow(_)) => {
-            unsupported("*workflow.PostResetOperation_SignalWorkflow_")
-        }
-        Some(Variant::UpdateWorkflowOptions(_)) => {
-            let text = "changes of options after a reset are not implemented yet";
-            Err(Refusal::Unimplemented(text.to_owned()))
+    let mut updates = Vec::new();
+    for operation in operations {
+        match &operation.variant {
+            None => return unsupported("<nil>"),
+            Some(Variant::SignalWorkflow(_)) => {
+                return unsupported("*workflow.PostResetOperation_SignalWorkflow_");
+            }
+            Some(Variant::UpdateWorkflowOptions(_)) if !set.follows(Rule::WorkerDeployments) => {
+                let text = "changes of options after a reset need engine version 3";
+                return Err(Refusal::Unimplemented(text.to_owned()));
+            }
+            Some(Variant::UpdateWorkflowOptions(update)) => updates.push(update),
         }
     }
+    if updates.len() > POST_OPERATIONS_MAX {
+        let text = format!("a reset takes at most {POST_OPERATIONS_MAX} post reset operations");
+        return Err(Refusal::InvalidArgument(text));
+    }
+    Ok(updates)
 }

@@ -1,5 +1,7 @@
 //! RespondWorkflowTaskCompleted: applies either all commands or none.
 
+mod worker;
+
 use super::handler::{Handler, Source};
 use super::workflow_task_of::{load, task_not_found};
 use crate::command::{
@@ -7,28 +9,24 @@ use crate::command::{
     failure_text, task_queue_of_next_run,
 };
 use crate::effect::AssignedTask;
-use crate::event::Attributes;
 use crate::execution::{Execution, HISTORY_SERVICE, TaskFailure, activity, namespace_by_number};
-use crate::id::{NamespaceNumber, QueueKey, RunRef, TaskKind, WorkerVersion};
+use crate::id::{NamespaceNumber, QueueKey, RunRef, TaskKind};
 use crate::mutation::TaskToken;
 use crate::read;
 use crate::reply::{Fault, Refusal, Reply, Stop};
+use crate::routing::CompletingWorker;
 use crate::rules::Rule;
 use crate::tables::{
-    LastCompletion, Namespace, RECORDS_FULL, StickyQueue, Tables, WorkflowTask, WorkflowTaskKind,
-    WriteSet,
+    LastCompletion, Namespace, RECORDS_FULL, StickyQueue, Tables, WorkflowTaskKind, WriteSet,
 };
 use crate::time::{Span, Timestamp};
 use steadfast_proto::temporal::command::v1::ScheduleActivityTaskCommandAttributes;
 use steadfast_proto::temporal::command::v1::command::Attributes as Command;
-use steadfast_proto::temporal::deployment::v1::WorkerDeploymentVersion;
-use steadfast_proto::temporal::enums::v1::{
-    TimeoutType, WorkerVersioningMode, WorkflowTaskFailedCause,
-};
+use steadfast_proto::temporal::enums::v1::{TimeoutType, WorkflowTaskFailedCause};
 use steadfast_proto::temporal::failure::v1::failure::FailureInfo;
 use steadfast_proto::temporal::failure::v1::{Failure, ServerFailureInfo};
-use steadfast_proto::temporal::history::v1::WorkflowTaskCompletedEventAttributes;
 use steadfast_proto::temporal::workflowservice::v1::RespondWorkflowTaskCompletedRequest;
+use worker::{completed_attributes, remember_worker};
 
 /// Limits how long heartbeats can extend a workflow task before it times out.
 const HEARTBEAT_MAX: Span = Span::seconds(30 * 60);
@@ -46,6 +44,10 @@ impl Handler for RespondWorkflowTaskCompleted<'_> {
 
     fn apply(&self, set: &mut WriteSet<'_>) -> Result<Reply, Stop> {
         let Self { token, request } = *self;
+        let worker = match set.follows(Rule::WorkerDeployments) {
+            true => Some(CompletingWorker::of_request(request)?),
+            false => None,
+        };
         let execution = load(set, token, &request.namespace)?;
         if !execution.is_open() {
             return Err(task_not_found().into());
@@ -70,7 +72,7 @@ impl Handler for RespondWorkflowTaskCompleted<'_> {
             .as_ref()
             .map_or(1, |task| task.attempt);
         let namespace = namespace_by_number(execution.set, execution.run.run.namespace)?;
-        match complete(execution, &namespace, token, request) {
+        match complete(execution, &namespace, token, request, worker.as_ref()) {
             Ok(reply) => Ok(reply),
             Err(CommandError::Stop(Stop::Refused(refusal))) => {
                 set.rollback();
@@ -230,6 +232,7 @@ fn complete(
     namespace: &Namespace,
     token: &TaskToken,
     request: &RespondWorkflowTaskCompletedRequest,
+    worker: Option<&CompletingWorker>,
 ) -> Result<Reply, CommandError> {
     let discards = execution.discards_speculative_task(request);
     let since = execution
@@ -239,14 +242,16 @@ fn complete(
         .map(|task| task.original_scheduled_at);
     let completed_event_id = if discards {
         execution.discard_speculative_task();
-        execution.set_sticky(sticky_queue(request));
+        // The run does not move to the version of this worker.
+        let is_same = worker.and_then(|it| it.version.as_ref()) == execution.run.last_version();
+        execution.set_sticky(sticky_queue(request).filter(|_| is_same));
         0
     } else {
         let Some(task) = execution.end_completed_task() else {
             return Err(task_not_found().into());
         };
-        let completed_event_id = execution.add_event(completed_attributes(&task, request));
-        remember_worker(&mut execution, request, completed_event_id);
+        let completed_event_id = execution.add_event(completed_attributes(&task, request, worker));
+        remember_worker(&mut execution, request, worker, completed_event_id)?;
         completed_event_id
     };
     let mut completion = Completion::new(&execution, namespace, request, completed_event_id);
@@ -309,7 +314,7 @@ fn hand_out_activities(
         let Some(pending) = activity::load(execution, event_id)? else {
             continue;
         };
-        if !eager {
+        if !eager || !execution.stays_with_worker(completion.request) {
             activity::dispatch(execution, pending)?;
         } else if execution.is_open() {
             let task = activity::start_eagerly(execution, pending, &completion.request.identity);
@@ -339,8 +344,8 @@ fn schedule_next(
     if !execution.is_open() {
         return Ok(None);
     }
-    let inline = request.return_new_workflow_task;
-    if needs_task || execution.has_buffered_events() {
+    let inline = request.return_new_workflow_task && execution.stays_with_worker(request);
+    if needs_task || execution.has_buffered_events() || execution.run.is_in_transition() {
         let since = heartbeat_since.unwrap_or(execution.set.now);
         execution.schedule_workflow_task_since(since)?;
     } else if execution.has_unanswered_updates()? {
@@ -366,43 +371,6 @@ fn schedule_next(
     Ok(Some((Box::new(AssignedTask::Workflow(task)), claim)))
 }
 
-#[expect(
-    deprecated,
-    reason = "workers still send these fields and they are written into the event"
-)]
-fn completed_attributes(
-    task: &WorkflowTask,
-    request: &RespondWorkflowTaskCompletedRequest,
-) -> Attributes {
-    let deployment = request.deployment_options.as_ref().filter(|options| {
-        options.worker_versioning_mode == i32::from(WorkerVersioningMode::Versioned)
-    });
-    let version = deployment.map(|options| WorkerDeploymentVersion {
-        deployment_name: options.deployment_name.clone(),
-        build_id: options.build_id.clone(),
-    });
-    let version_text = version
-        .as_ref()
-        .map(|version| format!("{}.{}", version.deployment_name, version.build_id))
-        .unwrap_or_default();
-    Attributes::WorkflowTaskCompletedEventAttributes(WorkflowTaskCompletedEventAttributes {
-        scheduled_event_id: task.scheduled_event_id,
-        started_event_id: task.started_event_id,
-        identity: request.identity.clone(),
-        binary_checksum: request.binary_checksum.clone(),
-        worker_version: request.worker_version_stamp.clone(),
-        sdk_metadata: request.sdk_metadata.clone(),
-        metering_metadata: request.metering_metadata,
-        deployment: request.deployment.clone(),
-        versioning_behavior: request.versioning_behavior,
-        worker_deployment_version: version_text,
-        worker_deployment_name: deployment
-            .map(|options| options.deployment_name.clone())
-            .unwrap_or_default(),
-        deployment_version: version,
-    })
-}
-
 fn sticky_queue(request: &RespondWorkflowTaskCompletedRequest) -> Option<StickyQueue> {
     let sticky = request.sticky_attributes.as_ref()?;
     let name = sticky.worker_task_queue.as_ref()?.name.clone();
@@ -411,40 +379,6 @@ fn sticky_queue(request: &RespondWorkflowTaskCompletedRequest) -> Option<StickyQ
         name,
         schedule_to_start,
     })
-}
-
-/// Saves the worker's sticky queue and version, which each completion contains.
-#[expect(deprecated, reason = "workers still send the stamp and the checksum")]
-fn remember_worker(
-    execution: &mut Execution<'_, '_>,
-    request: &RespondWorkflowTaskCompletedRequest,
-    completed_event_id: i64,
-) {
-    execution.set_sticky(sticky_queue(request));
-    let stamp = request.worker_version_stamp.as_ref();
-    let options = request.deployment_options.as_ref();
-    let mut version = WorkerVersion {
-        build_id: stamp
-            .map(|stamp| stamp.build_id.clone())
-            .unwrap_or_default(),
-        use_versioning: stamp.is_some_and(|stamp| stamp.use_versioning),
-        deployment_name: options
-            .map(|options| options.deployment_name.clone())
-            .unwrap_or_default(),
-    };
-    if let Some(options) = options
-        && version.build_id.is_empty()
-    {
-        version.build_id.clone_from(&options.build_id);
-    }
-    execution.note_build_id(
-        stamp
-            .filter(|stamp| !stamp.use_versioning)
-            .map(|stamp| stamp.build_id.as_str()),
-    );
-    execution.set_worker_version(version);
-    let build_id = stamp.map_or("", |stamp| &stamp.build_id);
-    execution.note_reset_point(&request.binary_checksum, build_id, completed_event_id);
 }
 
 /// Handles a completion that was refused as a whole. A speculative task is offered again, as in

@@ -6,8 +6,10 @@ use crate::execution::Execution;
 use crate::mutation::ExecutionTarget;
 use crate::priority;
 use crate::proto::Proto;
-use crate::reply::{Refusal, Reply, Stop};
+use crate::reply::{Fault, Refusal, Reply, Stop};
+use crate::routing::accept_override;
 use crate::tables::{Run, WriteSet};
+use prost_types::FieldMask;
 use steadfast_proto::temporal::common::v1::Priority;
 use steadfast_proto::temporal::history::v1::WorkflowExecutionOptionsUpdatedEventAttributes;
 use steadfast_proto::temporal::workflow::v1::WorkflowExecutionOptions;
@@ -28,43 +30,64 @@ impl Handler for UpdateWorkflowExecutionOptions<'_> {
         let mut execution = Execution::find(set, &target)?;
         execution.check_open()?;
         let before = options(&execution.run);
-        let mut after = before.clone();
-        let given = request
-            .workflow_execution_options
-            .clone()
-            .unwrap_or_default();
-        let paths = request.update_mask.iter().flat_map(|mask| &mask.paths);
-        // Of a repeated path only the last counts, which overwrites the others.
-        let mut distinct = Vec::new();
-        for path in paths {
-            if !distinct.contains(&path) {
-                change(&mut before.clone(), &given, path)?;
-            }
-            distinct.retain(|earlier| *earlier != path);
-            distinct.push(path);
-        }
-        for path in distinct {
-            change(&mut after, &given, path)?;
-        }
-        priority::validate(after.priority.as_ref()).map_err(Refusal::InvalidArgument)?;
+        let given = request.workflow_execution_options.as_ref();
+        let mask = request.update_mask.as_ref();
+        let after = update(&mut execution, given, mask, &request.identity)?;
         if after != before {
-            apply_options(&mut execution.run, &after);
-            let attributes = WorkflowExecutionOptionsUpdatedEventAttributes {
-                versioning_override: after.versioning_override.clone(),
-                unset_versioning_override: after.versioning_override.is_none(),
-                priority: after.priority.clone(),
-                identity: request.identity.clone(),
-                ..WorkflowExecutionOptionsUpdatedEventAttributes::default()
-            };
-            let mut event = NewEvent::from(
-                Attributes::WorkflowExecutionOptionsUpdatedEventAttributes(attributes),
-            );
-            event.worker_may_ignore = true;
-            execution.add_or_buffer(event)?;
             execution.finish()?;
         }
         Ok(Reply::WorkflowOptions(Box::new(after)))
     }
+}
+
+/// Changes the options that the mask names, and returns all options.
+pub(super) fn update(
+    execution: &mut Execution<'_, '_>,
+    given: Option<&WorkflowExecutionOptions>,
+    mask: Option<&FieldMask>,
+    identity: &str,
+) -> Result<WorkflowExecutionOptions, Stop> {
+    let before = options(&execution.run);
+    let mut after = before.clone();
+    let given = given.cloned().unwrap_or_default();
+    // Of a repeated path only the last counts, which overwrites the others.
+    let mut distinct = Vec::new();
+    for path in mask.iter().flat_map(|mask| &mask.paths) {
+        if !distinct.contains(&path) {
+            change(&mut before.clone(), &given, path)?;
+        }
+        distinct.retain(|earlier| *earlier != path);
+        distinct.push(path);
+    }
+    for path in distinct {
+        change(&mut after, &given, path)?;
+    }
+    priority::validate(after.priority.as_ref()).map_err(Refusal::InvalidArgument)?;
+    if after.versioning_override != before.versioning_override
+        && let Some(given) = &mut after.versioning_override
+    {
+        accept_override(execution.set, &execution.run.normal_queue(), given)?;
+    }
+    if after == before {
+        return Ok(after);
+    }
+    let attributes = WorkflowExecutionOptionsUpdatedEventAttributes {
+        versioning_override: after.versioning_override.clone(),
+        unset_versioning_override: after.versioning_override.is_none(),
+        priority: after.priority.clone(),
+        identity: identity.to_owned(),
+        ..WorkflowExecutionOptionsUpdatedEventAttributes::default()
+    };
+    let mut event = NewEvent::from(Attributes::WorkflowExecutionOptionsUpdatedEventAttributes(
+        attributes,
+    ));
+    event.worker_may_ignore = true;
+    execution.add_or_buffer(event)?;
+    apply_options(execution, &after)?;
+    if after.versioning_override != before.versioning_override {
+        execution.reactivate_override()?;
+    }
+    Ok(after)
 }
 
 /// Returns the options of a run that can change.
@@ -76,24 +99,28 @@ fn options(run: &Run) -> WorkflowExecutionOptions {
     }
 }
 
-fn apply_options(run: &mut Run, options: &WorkflowExecutionOptions) {
-    run.added
-        .versioning_override
-        .clone_from(&options.versioning_override);
-    run.priority = options.priority.clone().map(Proto);
+fn apply_options(
+    execution: &mut Execution<'_, '_>,
+    options: &WorkflowExecutionOptions,
+) -> Result<(), Fault> {
+    execution.run.priority = options.priority.clone().map(Proto);
+    execution.set_override(options.versioning_override.clone())
 }
 
 /// Applies the event of an earlier change to a run that a reset creates.
-pub(crate) fn replay(run: &mut Run, updated: &WorkflowExecutionOptionsUpdatedEventAttributes) {
+pub(crate) fn replay(
+    execution: &mut Execution<'_, '_>,
+    updated: &WorkflowExecutionOptionsUpdatedEventAttributes,
+) -> Result<(), Fault> {
     if !updated.attached_request_id.is_empty() {
-        return;
+        return Ok(());
     }
     let options = WorkflowExecutionOptions {
         versioning_override: updated.versioning_override.clone(),
         priority: updated.priority.clone(),
         ..WorkflowExecutionOptions::default()
     };
-    apply_options(run, &options);
+    apply_options(execution, &options)
 }
 
 /// Takes the field at a path from the given options.

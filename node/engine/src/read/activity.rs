@@ -177,6 +177,7 @@ pub fn execution_info(run: &ActivityRun, activity: &Activity) -> ActivityExecuti
             .as_ref()
             .map(|failure| failure.0.clone()),
         last_worker_identity: worker.clone(),
+        last_deployment_version: activity.added.last_version.as_ref().map(|it| it.to_proto()),
         current_retry_interval: retries_at
             .map(|until| until.since(activity.last_attempt_completed_at).to_proto()),
         last_attempt_complete_time: set(activity.last_attempt_completed_at),

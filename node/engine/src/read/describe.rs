@@ -17,7 +17,7 @@ use std::collections::BTreeMap;
 use steadfast_proto::temporal::activity::v1::ActivityOptions;
 use steadfast_proto::temporal::common::v1 as common;
 use steadfast_proto::temporal::enums::v1::{
-    EventType, PendingActivityState, PendingWorkflowTaskState, TaskQueueKind, VersioningBehavior,
+    EventType, PendingActivityState, PendingWorkflowTaskState, TaskQueueKind,
     WorkflowExecutionStatus,
 };
 use steadfast_proto::temporal::namespace::v1 as namespace_wire;
@@ -57,7 +57,7 @@ pub fn workflow_execution(
     let mut info = execution_info(run);
     info.auto_reset_points = Some(crate::execution::reset_points(run));
     info.priority = run.priority.as_ref().map(|priority| priority.0.clone());
-    info.versioning_info = versioning_info(run);
+    crate::routing::describe::fill(run, &mut info);
     info.most_recent_worker_version_stamp = version_stamp(run);
     info.history_length = run.next_event_id - 1;
     info.history_size_bytes = run.history_bytes;
@@ -175,17 +175,6 @@ pub fn execution_info(run: &Run) -> workflow::WorkflowExecutionInfo {
     }
 }
 
-/// Returns the versioning override of a run, if it has one. Older clients read its behavior.
-#[expect(deprecated, reason = "older clients read it")]
-fn versioning_info(run: &Run) -> Option<workflow::WorkflowExecutionVersioningInfo> {
-    let mut versioning_override = run.added.versioning_override.clone()?;
-    versioning_override.behavior = VersioningBehavior::AutoUpgrade.into();
-    Some(workflow::WorkflowExecutionVersioningInfo {
-        versioning_override: Some(versioning_override),
-        ..Default::default()
-    })
-}
-
 /// Returns the version of the worker that last completed a workflow task, if the worker named one.
 fn version_stamp(run: &Run) -> Option<common::WorkerVersionStamp> {
     let version = run.worker_version.as_ref()?;
@@ -297,7 +286,9 @@ fn extended_info(
     }
 }
 
+#[expect(deprecated, reason = "older clients read the version as a text")]
 fn pending_activity(activity: &Activity) -> workflow::PendingActivityInfo {
+    let version = activity.added.last_version.as_ref();
     let scheduled = &activity.scheduled;
     let mut info = workflow::PendingActivityInfo {
         activity_id: scheduled.activity_id.clone(),
@@ -325,6 +316,8 @@ fn pending_activity(activity: &Activity) -> workflow::PendingActivityInfo {
         last_attempt_complete_time: timestamp_if_set(activity.last_attempt_completed_at),
         priority: scheduled.priority.clone(),
         activity_options: Some(activity_options(activity)),
+        last_deployment_version: version.map(|it| it.to_proto()),
+        last_worker_deployment_version: version.map(|it| it.dotted()).unwrap_or_default(),
         paused: activity.added.pause.is_some(),
         pause_info: activity.added.pause.as_ref().map(pause_info),
         ..Default::default()

@@ -5,11 +5,11 @@ use crate::id::QueueKey;
 use crate::priority::KEY_DEFAULT;
 use crate::reply::Fault;
 use crate::tables::keys::{
-    prefix_end, queue_config_key, queue_configs_prefix, queue_of_config_key, queue_of_key,
-    queue_prefix, queue_task_key,
+    list_range, list_task_key, prefix_end, queue_config_key, queue_configs_prefix,
+    queue_of_config_key, queue_of_key, queue_prefix,
 };
 use crate::tables::{Record, Tables, wrong_record};
-use crate::task_queue::{PRIORITY_KEYS, first_number, parts_of_number};
+use crate::task_queue::{PRIORITY_KEYS, TaskList, first_number, parts_of_number};
 use crate::time::Timestamp;
 use std::collections::BTreeMap;
 use steadfast_proto::temporal::taskqueue::v1::TaskQueueConfig;
@@ -19,23 +19,43 @@ use steadfast_proto::temporal::taskqueue::v1::TaskQueueConfig;
 pub struct Backlog {
     /// Number of tasks, counted up to the limit of the call.
     pub count: usize,
-    /// When the first task, or the oldest of a priority, was queued.
+    /// When the oldest of the counted tasks was queued.
     pub oldest: Option<Timestamp>,
 }
 
-/// The backlog of a queue, counted up to `limit` tasks.
+/// The backlog of all lists of a queue, counted up to `limit` tasks.
 pub fn backlog(tables: &dyn Tables, queue: &QueueKey, limit: usize) -> Result<Backlog, Fault> {
     let prefix = queue_prefix(queue);
-    let tasks = tables.scan(&prefix, &prefix_end(&prefix), limit, false)?;
-    let oldest = match tasks.first().map(|(_, record)| &**record) {
-        Some(Record::QueueTask(task)) => Some(task.queued_at),
-        Some(other) => return Err(Fault::Decode(format!("a queue's key holds {other:?}"))),
-        None => None,
-    };
-    Ok(Backlog {
-        count: tasks.len(),
-        oldest,
-    })
+    count(tables, &prefix, &prefix_end(&prefix), limit)
+}
+
+/// The backlog of one list, counted up to `limit` tasks.
+pub fn list_backlog(
+    tables: &dyn Tables,
+    list: TaskList<'_>,
+    limit: usize,
+) -> Result<Backlog, Fault> {
+    let (from, end) = list_range(list);
+    count(tables, &from, &end, limit)
+}
+
+fn count(tables: &dyn Tables, from: &[u8], end: &[u8], limit: usize) -> Result<Backlog, Fault> {
+    let mut backlog = Backlog::default();
+    for (_, record) in tables.scan(from, end, limit, false)? {
+        backlog.add(&record)?;
+    }
+    Ok(backlog)
+}
+
+impl Backlog {
+    fn add(&mut self, record: &Record) -> Result<(), Fault> {
+        let Record::QueueTask(task) = record else {
+            return Err(wrong_record(record));
+        };
+        self.count += 1;
+        self.oldest = Some(self.oldest.unwrap_or(task.queued_at).min(task.queued_at));
+        Ok(())
+    }
 }
 
 /// The backlog of each priority key that has tasks, counted up to `limit` tasks in all.
@@ -45,20 +65,33 @@ pub fn backlog_by_priority(
     limit: usize,
 ) -> Result<BTreeMap<i32, Backlog>, Fault> {
     let prefix = queue_prefix(queue);
+    count_by_priority(tables, &prefix, &prefix_end(&prefix), limit)
+}
+
+/// As [`backlog_by_priority`], for one list.
+pub fn list_backlog_by_priority(
+    tables: &dyn Tables,
+    list: TaskList<'_>,
+    limit: usize,
+) -> Result<BTreeMap<i32, Backlog>, Fault> {
+    let (from, end) = list_range(list);
+    count_by_priority(tables, &from, &end, limit)
+}
+
+fn count_by_priority(
+    tables: &dyn Tables,
+    from: &[u8],
+    end: &[u8],
+    limit: usize,
+) -> Result<BTreeMap<i32, Backlog>, Fault> {
     let mut backlogs = BTreeMap::<i32, Backlog>::new();
-    for (key, record) in tables.scan(&prefix, &prefix_end(&prefix), limit, false)? {
-        let Record::QueueTask(task) = &*record else {
-            return Err(wrong_record(&record));
-        };
+    for (key, record) in tables.scan(from, end, limit, false)? {
         let number = queue_of_key(&key).map_or(0, |(_, number)| number);
         let priority_key = match parts_of_number(number) {
             (0, _) => KEY_DEFAULT,
             (key, _) => key,
         };
-        let backlog = backlogs.entry(priority_key).or_default();
-        backlog.count += 1;
-        let oldest = backlog.oldest.unwrap_or(task.queued_at);
-        backlog.oldest = Some(oldest.min(task.queued_at));
+        backlogs.entry(priority_key).or_default().add(&record)?;
     }
     Ok(backlogs)
 }
@@ -73,18 +106,18 @@ pub struct WaitingTask {
     pub fairness_weight: u32,
 }
 
-/// Returns up to `limit` tasks of a queue that have not been read. `unread` has the first unread
-/// number of each priority key, and moves on. Returns fewer tasks only at the end of the queue.
+/// Returns up to `limit` tasks of a list that have not been read. `unread` has the first unread
+/// number of each priority key, and moves on. Returns fewer tasks only at the end of the list.
 pub fn read_tasks(
     tables: &dyn Tables,
-    queue: &QueueKey,
+    list: TaskList<'_>,
     unread: &mut UnreadNumbers,
     limit: usize,
 ) -> Result<Vec<WaitingTask>, Fault> {
     let mut found = Vec::new();
     for (priority_key, unread) in PRIORITY_KEYS.zip(&mut unread.0) {
-        let from = queue_task_key(queue, *unread);
-        let end = queue_task_key(queue, first_number(priority_key + 1));
+        let from = list_task_key(list, *unread);
+        let end = list_task_key(list, first_number(priority_key + 1));
         for (key, record) in tables.scan(&from, &end, limit - found.len(), false)? {
             let (Some((_, number)), Record::QueueTask(task)) = (queue_of_key(&key), &*record)
             else {
@@ -113,9 +146,9 @@ impl Default for UnreadNumbers {
     }
 }
 
-/// Returns whether the task with this number still waits in a queue.
-pub fn is_waiting(tables: &dyn Tables, queue: &QueueKey, number: u64) -> Result<bool, Fault> {
-    Ok(tables.get(&queue_task_key(queue, number))?.is_some())
+/// Returns whether the task with this number still waits in a list.
+pub fn is_waiting(tables: &dyn Tables, list: TaskList<'_>, number: u64) -> Result<bool, Fault> {
+    Ok(tables.get(&list_task_key(list, number))?.is_some())
 }
 
 /// Returns the configuration of a queue; `None` if no operator has set one.

@@ -1,6 +1,7 @@
 //! Pending activities.
 
 use super::key::{Key, run_family, run_writer};
+use crate::deployment::VersionId;
 use crate::id::{NamespaceNumber, PollId, QueueKey, RunRef, TaskKind, WorkerVersion};
 use crate::proto::Proto;
 use crate::time::{Span, Timestamp};
@@ -124,6 +125,12 @@ pub struct ActivityFields {
     /// The newest calls for a standalone activity; see [`CallHash`](super::CallHash).
     #[prost(fixed64, repeated, tag = "8")]
     pub calls: Vec<u64>,
+    /// The version whose list holds the activity while it is queued.
+    #[prost(message, optional, tag = "25")]
+    pub queued_for: Option<VersionId>,
+    /// The version of the last poller that started an attempt.
+    #[prost(message, optional, tag = "26")]
+    pub last_version: Option<VersionId>,
 }
 
 /// The pause of an activity or a workflow. Tags must never be reused.

@@ -5,6 +5,7 @@ use super::ready_call::call_kind_byte;
 use crate::deployment::VersionId;
 use crate::id::RunRef;
 use crate::outgoing::CallKind;
+use crate::routing::UnroutedTasks;
 use crate::time::Timestamp;
 use serde::{Deserialize, Serialize};
 
@@ -81,6 +82,10 @@ pub enum DueKind {
     Drainage(VersionId),
     /// The next time-out of a Nexus operation.
     NexusTimeout { scheduled_event_id: i64 },
+    /// Tasks of a queue move to the lists of their new versions. The item belongs to no run.
+    RouteTasks(UnroutedTasks),
+    /// The run's activities from this key on move to the lists of their new versions.
+    RouteActivities { from: Key },
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -137,6 +142,12 @@ pub fn due_key(at: Timestamp, run: &RunRef, kind: &DueKind) -> Key {
         DueKind::SearchIndex => writer.byte(15),
         DueKind::Repair { .. } => writer.byte(16),
         DueKind::RepairAll { .. } => writer.byte(17),
+        DueKind::RouteTasks(tasks) => writer
+            .byte(25)
+            .u64(tasks.sequence_end)
+            .raw(&tasks.from)
+            .raw(&tasks.end),
+        DueKind::RouteActivities { from } => writer.byte(26).raw(from),
         DueKind::Drainage(version) => writer
             .byte(30)
             .text(&version.deployment)

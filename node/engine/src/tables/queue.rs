@@ -1,7 +1,9 @@
 //! Queued tasks: the durable backlog of each queue.
 
-use super::key::{INDEXES, Key, KeyWriter, index_family};
+use super::key::{INDEXES, Key, KeyWriter, index_family, prefix_end};
+use crate::deployment::VersionId;
 use crate::id::{NamespaceNumber, QueueKey, RunRef, TaskKind};
+use crate::task_queue::TaskList;
 use crate::time::Timestamp;
 use serde::{Deserialize, Serialize};
 
@@ -28,13 +30,34 @@ pub struct QueueTaskFields {
     pub fairness_weight: u32,
 }
 
-/// Key of a queued task: queue, then sequence number.
+/// Stands before the version in the keys of a version's list. The numbers of the unversioned list
+/// begin with a smaller byte.
+const VERSIONED: u8 = 0x80;
+
+/// Key of a queued task: queue, the version if there is one, then the task's number.
 #[must_use]
-pub fn queue_task_key(queue: &QueueKey, sequence: u64) -> Key {
-    queue_writer(queue).u64(sequence).done()
+pub fn list_task_key(list: TaskList<'_>, number: u64) -> Key {
+    list_writer(list).u64(number).done()
 }
 
-/// All tasks of a queue, oldest first.
+/// Key of a task for unversioned workers.
+#[must_use]
+pub fn queue_task_key(queue: &QueueKey, number: u64) -> Key {
+    list_task_key(queue.list(None), number)
+}
+
+/// The range of the tasks of one list, in the order in which they leave.
+#[must_use]
+pub fn list_range(list: TaskList<'_>) -> (Key, Key) {
+    let from = list_writer(list).done();
+    let end = match list.version {
+        Some(_) => prefix_end(&from),
+        None => queue_writer(list.queue).byte(VERSIONED).done(),
+    };
+    (from, end)
+}
+
+/// All tasks of a queue, list by list.
 #[must_use]
 pub fn queue_prefix(queue: &QueueKey) -> Key {
     queue_writer(queue).done()
@@ -55,26 +78,51 @@ pub fn queues_prefix() -> Key {
     KeyWriter::new(INDEXES, 2).byte(index_family::QUEUE).done()
 }
 
-/// Reads the queue and the sequence number from a queued task's key.
+/// Reads the queue and the task's number from a queued task's key.
 #[must_use]
 pub fn queue_of_key(key: &[u8]) -> Option<(QueueKey, u64)> {
+    list_of_key(key).map(|(queue, _, number)| (queue, number))
+}
+
+/// Reads the queue, the version and the task's number from a queued task's key.
+#[must_use]
+pub fn list_of_key(key: &[u8]) -> Option<(QueueKey, Option<VersionId>, u64)> {
     let rest = key.strip_prefix(&[INDEXES, index_family::QUEUE])?;
     let (namespace, rest) = rest.split_first_chunk()?;
     let (kind, rest) = rest.split_first()?;
-    let (length, rest) = rest.split_first_chunk()?;
-    let (name, rest) = rest.split_at_checked(usize::from(u16::from_be_bytes(*length)))?;
-    let sequence: [u8; 8] = rest.try_into().ok()?;
-    let kind = TaskKind::of_byte(*kind)?;
+    let (name, rest) = split_text(rest)?;
+    let (version, number) = rest.split_last_chunk()?;
+    let version = match version {
+        [] => None,
+        [VERSIONED, names @ ..] => {
+            let (deployment, rest) = split_text(names)?;
+            let (build_id, []) = split_text(rest)? else {
+                return None;
+            };
+            Some(VersionId::new(deployment, build_id))
+        }
+        [_, ..] => return None,
+    };
     let namespace = NamespaceNumber(u32::from_be_bytes(*namespace));
-    let name = std::str::from_utf8(name).ok()?.to_owned();
-    Some((
-        QueueKey {
-            namespace,
-            kind,
-            name,
-        },
-        u64::from_be_bytes(sequence),
-    ))
+    let queue = QueueKey::new(namespace, TaskKind::of_byte(*kind)?, name);
+    Some((queue, version, u64::from_be_bytes(*number)))
+}
+
+fn split_text(bytes: &[u8]) -> Option<(&str, &[u8])> {
+    let (length, rest) = bytes.split_first_chunk()?;
+    let (text, rest) = rest.split_at_checked(usize::from(u16::from_be_bytes(*length)))?;
+    Some((std::str::from_utf8(text).ok()?, rest))
+}
+
+fn list_writer(list: TaskList<'_>) -> KeyWriter {
+    let writer = queue_writer(list.queue);
+    match list.version {
+        Some(version) => writer
+            .byte(VERSIONED)
+            .text(&version.deployment)
+            .text(&version.build_id),
+        None => writer,
+    }
 }
 
 fn queue_writer(queue: &QueueKey) -> KeyWriter {

@@ -1,8 +1,10 @@
 //! The mutable state of one run. Its size does not grow with the history.
 
 use super::key::{Key, run_family, run_writer};
+use super::run_versioning::RunVersioning;
 use super::schedule::ScheduleRef;
 use super::update::UpdateCounts;
+use crate::deployment::VersionId;
 use crate::id::{PollId, QueueKey, RunRef, TaskKind, WorkerVersion};
 use crate::proto::Proto;
 use crate::time::{Span, Timestamp};
@@ -170,6 +172,12 @@ pub struct RunFields {
     pub problem: Vec<String>,
     #[prost(uint64, tag = "40")]
     pub pending_nexus_operations: u64,
+    /// `None` if no worker of the run has named a deployment, and the run has inherited no version.
+    #[prost(message, optional, boxed, tag = "25")]
+    pub versioning: Option<Box<RunVersioning>>,
+    /// The version whose list holds the workflow task, or held the last one.
+    #[prost(message, optional, tag = "26")]
+    pub queued_for: Option<VersionId>,
 }
 
 /// Answer to the last accepted completion of a workflow task.
@@ -347,6 +355,17 @@ pub struct WorkflowTask {
     pub suggest_continue_as_new: bool,
     /// History size in bytes, as in the started event.
     pub history_bytes: i64,
+}
+
+impl WorkflowTask {
+    /// Returns the number of the task's queue entry; 0 if it has none.
+    #[must_use]
+    pub fn queued_number(&self) -> u64 {
+        match self.phase {
+            WorkflowTaskPhase::Scheduled { task } => task,
+            WorkflowTaskPhase::Started { .. } => self.returned,
+        }
+    }
 }
 
 /// The sticky queue of a worker.

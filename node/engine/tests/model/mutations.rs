@@ -86,7 +86,7 @@ impl Walk {
         let reservation = self.useful_poller();
         let last = if self.chance(10) {
             let mut unread = UnreadNumbers::default();
-            let tasks = read_tasks(&self.memory, &reservation.queue, &mut unread, 5);
+            let tasks = read_tasks(&self.memory, reservation.queue.list(None), &mut unread, 5);
             tasks.unwrap().pop()
         } else {
             None

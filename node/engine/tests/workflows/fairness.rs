@@ -46,8 +46,9 @@ fn a_task_is_claimed_by_its_number_once() {
     start(&mut world, "urgent", priority(1, "", 0.0001));
     let queue = poll("q").queue;
     let mut unread = UnreadNumbers::default();
-    let mut read =
-        |world: &World, limit| read_tasks(&world.memory, &queue, &mut unread, limit).unwrap();
+    let mut read = |world: &World, limit| {
+        read_tasks(&world.memory, queue.list(None), &mut unread, limit).unwrap()
+    };
     let mut tasks = read(&world, 2);
     tasks.extend(read(&world, 2));
     let shown = |task: &WaitingTask| (task.fairness_key.clone(), task.fairness_weight);
@@ -56,9 +57,9 @@ fn a_task_is_claimed_by_its_number_once() {
     start(&mut world, "late", priority(1, "a", 0.0));
     assert_eq!(read(&world, 9).len(), 1, "only the new task is unread");
     let last = tasks[2].number;
-    assert!(is_waiting(&world.memory, &queue, last).unwrap());
+    assert!(is_waiting(&world.memory, queue.list(None), last).unwrap());
     assert_eq!(claim(&mut world, last).as_deref(), Some("two"));
     assert_eq!(claim(&mut world, last), None);
-    assert!(!is_waiting(&world.memory, &queue, last).unwrap());
+    assert!(!is_waiting(&world.memory, queue.list(None), last).unwrap());
     assert_eq!(claim(&mut world, tasks[1].number).as_deref(), Some("one"));
 }

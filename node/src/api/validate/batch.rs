@@ -72,7 +72,7 @@ fn check_operation(operation: &Operation, limits: &Limits) -> Result<(), Status>
                 return Err(invalid("must provide UpdateOptions"));
             };
             // No workflow can be pinned, so the name of its queue does not matter.
-            versioning_override(options.versioning_override.as_ref(), None)
+            versioning_override(options.versioning_override.as_ref())
         }
         Operation::UnpauseActivitiesOperation(unpause) => {
             use batch::batch_operation_unpause_activities::Activity;

@@ -6,14 +6,12 @@ use super::retry_policy::retry_policy;
 use super::{blob, duration, id_length, task_queue};
 use crate::api::status::invalid;
 use prost::Message;
+use steadfast_engine::routing::VersionOverride;
 use steadfast_engine::tables::Limits;
 use steadfast_proto::temporal::common::v1 as common;
 use steadfast_proto::temporal::enums::v1::{WorkflowIdConflictPolicy, WorkflowIdReusePolicy};
 use steadfast_proto::temporal::taskqueue::v1::TaskQueue;
-use steadfast_proto::temporal::workflow::v1::{
-    VersioningOverride,
-    versioning_override::{Override, PinnedOverrideBehavior},
-};
+use steadfast_proto::temporal::workflow::v1::VersioningOverride;
 use steadfast_proto::temporal::workflowservice::v1 as wire;
 use tonic::Status;
 
@@ -148,7 +146,7 @@ impl Start<'_> {
         check_duration(self.run_timeout, "WorkflowRunTimeoutSeconds")?;
         check_duration(self.task_timeout, "WorkflowTaskTimeoutSeconds")?;
         id_length(self.request_id, "RequestId", limits)?;
-        versioning_override(self.versioning_override, self.task_queue)?;
+        versioning_override(self.versioning_override)?;
         priority(self.priority)?;
         links(self.links)?;
         blob(self.input, limits)?;
@@ -199,53 +197,10 @@ fn policies(reuse: i32, conflict: i32) -> Result<(), Status> {
     Ok(())
 }
 
-/// Checks an override as Temporal does. There are no deployments to which a workflow could be
-/// pinned.
-#[expect(deprecated, reason = "old clients send the old fields")]
-pub(crate) fn versioning_override(
-    given: Option<&VersioningOverride>,
-    queue: Option<&TaskQueue>,
-) -> Result<(), Status> {
-    const OLD_PINNED: i32 = 1;
-    const OLD_AUTO_UPGRADE: i32 = 2;
-    let Some(given) = given else { return Ok(()) };
-    let absent = |version: &str| {
-        let queue = queue.map(|queue| queue.name.as_str()).unwrap_or_default();
-        Status::failed_precondition(format!(
-            "Pinned version '{version}' is not present in task queue '{queue}' of type 'Workflow'"
-        ))
-    };
-    match &given.r#override {
-        Some(Override::Pinned(pinned)) => {
-            let Some(version) = &pinned.version else {
-                return Err(invalid("must provide version if override is pinned."));
-            };
-            if pinned.behavior == i32::from(PinnedOverrideBehavior::Unspecified) {
-                return Err(invalid(
-                    "must specify pinned override behavior if override is pinned.",
-                ));
-            }
-            Err(absent(&format!(
-                "{}:{}",
-                version.deployment_name, version.build_id
-            )))
-        }
-        Some(Override::AutoUpgrade(true)) => Ok(()),
-        Some(Override::AutoUpgrade(false)) => Err(invalid("auto-upgrade override must be true")),
-        Some(Override::OneTime(_)) => Err(Status::unimplemented(
-            "one-time overrides are not implemented",
-        )),
-        None => match given.behavior {
-            OLD_AUTO_UPGRADE => Ok(()),
-            OLD_PINNED if given.deployment.is_none() && given.pinned_version.is_empty() => {
-                Err(invalid(
-                    "must provide deployment (deprecated) or pinned version if behavior is 'PINNED'",
-                ))
-            }
-            OLD_PINNED => Err(absent(&given.pinned_version)),
-            _ => Err(invalid("override behavior is required")),
-        },
-    }
+/// Checks the form of an override. The engine checks its version.
+pub(crate) fn versioning_override(given: Option<&VersioningOverride>) -> Result<(), Status> {
+    let chosen = given.map(VersionOverride::read).transpose();
+    chosen.map(drop).map_err(invalid)
 }
 
 pub(super) fn priority(priority: Option<&common::Priority>) -> Result<(), Status> {

@@ -67,7 +67,11 @@ async fn a_late_task_for_a_poll_of_a_lost_office_goes_back_to_its_queue() {
     let poll = poll(&shard);
     let minute = Instant::now() + Duration::from_secs(60);
     let answer = office.matching.register(&poll, minute, Timestamp(0));
-    let reservation = office.matching.reserve(&poll.queue).expect("a poll waits");
+    let reservation = office
+        .matching
+        .reserve(&poll.queue)
+        .pop()
+        .expect("a poll waits");
     let claim = Claim {
         reservation: reservation.clone(),
         task: None,

@@ -1,6 +1,6 @@
 //! Ends an attempt, either with the next attempt or with the end of the activity.
 
-use super::{clear_start, finish_reset, put, queue_of, table, timeout};
+use super::{clear_start, finish_reset, put, table, timeout};
 use crate::id::ExecutionKind;
 use crate::owner::{ActivityEnd, Owner};
 use crate::proto::Proto;
@@ -8,7 +8,6 @@ use crate::reply::Fault;
 use crate::retry;
 use crate::rules::Rule;
 use crate::tables::{Activity, ActivityState};
-use crate::task_queue;
 use crate::time::{Span, Timestamp};
 use crate::transition::Transition;
 use prost::Message;
@@ -124,10 +123,7 @@ fn end<'tables>(
 /// Removes an activity's due times and its queue entry.
 pub(crate) fn withdraw<'tables>(owner: &mut impl Owner<'tables>, activity: &mut Activity) {
     timeout::disarm_all(owner, activity);
-    if let ActivityState::Queued { task } = activity.state {
-        let queue = queue_of(owner, activity);
-        task_queue::remove(owner.set_mut(), &queue, task);
-    }
+    super::queueing::remove_from_queue(owner, activity);
 }
 
 /// Schedules the next attempt, or returns the activity and the reason why there is none.

@@ -34,6 +34,10 @@ impl<'tables> Owner<'tables> for Execution<'_, 'tables> {
         &self.run.run_id
     }
 
+    fn run(&self) -> Option<&crate::tables::Run> {
+        Some(&self.run)
+    }
+
     fn is_active(&self) -> bool {
         self.is_open() && self.run.quarantined.is_empty()
     }

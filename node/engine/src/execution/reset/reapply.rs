@@ -184,7 +184,7 @@ impl Execution<'_, '_> {
                     EventType::WorkflowExecutionOptionsUpdated,
                     updated.attached_request_id.clone(),
                 );
-                replay_options(&mut self.run, &updated);
+                replay_options(self, &updated)?;
                 let attributes =
                     Attributes::WorkflowExecutionOptionsUpdatedEventAttributes(updated);
                 let mut again = NewEvent::from(attributes).with_links(event.links);

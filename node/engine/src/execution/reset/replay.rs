@@ -8,6 +8,8 @@ use crate::id::WorkerVersion;
 use crate::mutation::update_workflow_execution_options::replay as replay_options;
 use crate::proto::Proto;
 use crate::reply::Fault;
+use crate::routing::CompletingWorker;
+use crate::rules::Rule;
 use crate::search_attribute::removes_attribute;
 use crate::time::{Span, Timestamp};
 use std::collections::{BTreeMap, VecDeque};
@@ -114,7 +116,7 @@ impl Execution<'_, '_> {
                 pending.task = None;
                 self.run.added.failed_tasks = 0;
                 self.run.last_completed_started_event_id = completed.started_event_id;
-                self.replay_completed_task(id, &completed);
+                self.replay_completed_task(id, &completed)?;
             }
             Attributes::WorkflowTaskFailedEventAttributes(_)
             | Attributes::WorkflowTaskTimedOutEventAttributes(_) => {
@@ -179,7 +181,7 @@ impl Execution<'_, '_> {
             }
             Attributes::WorkflowExecutionOptionsUpdatedEventAttributes(updated) => {
                 let event_type = EventType::WorkflowExecutionOptionsUpdated;
-                replay_options(&mut self.run, &updated);
+                replay_options(self, &updated)?;
                 self.restore_callbacks(&updated)?;
                 pending.note_request(updated.attached_request_id, event_type, id);
             }
@@ -216,7 +218,11 @@ impl Execution<'_, '_> {
         }
     }
 
-    fn replay_completed_task(&mut self, id: i64, completed: &WorkflowTaskCompletedEventAttributes) {
+    fn replay_completed_task(
+        &mut self,
+        id: i64,
+        completed: &WorkflowTaskCompletedEventAttributes,
+    ) -> Result<(), Fault> {
         #[expect(deprecated, reason = "older workers name their build by these fields")]
         let (stamp, checksum) = (
             completed.worker_version.as_ref(),
@@ -224,7 +230,8 @@ impl Execution<'_, '_> {
         );
         let build_id = stamp.map_or("", |stamp| &stamp.build_id);
         let versioned = stamp.is_some_and(|stamp| stamp.use_versioning);
-        self.note_build_id((!versioned && stamp.is_some()).then_some(build_id));
+        let worker = CompletingWorker::of_event(completed);
+        self.note_completing_worker(&worker, (!versioned && stamp.is_some()).then_some(build_id))?;
         let mut version = WorkerVersion {
             build_id: build_id.to_owned(),
             use_versioning: versioned,
@@ -239,7 +246,12 @@ impl Execution<'_, '_> {
             }
         }
         self.set_worker_version(version);
+        let version = worker
+            .version
+            .filter(|_| self.set.follows(Rule::WorkerDeployments));
+        let build_id = version.as_ref().map_or(build_id, |it| &it.build_id);
         self.note_reset_point(checksum, build_id, id);
+        Ok(())
     }
 }
 

@@ -7,7 +7,6 @@ use crate::id::WorkerVersion;
 use crate::reply::Fault;
 use crate::rules::Rule;
 use crate::tables::{DueKind, StickyQueue, WorkflowTask, WorkflowTaskKind, WorkflowTaskPhase};
-use crate::task_queue;
 use crate::time::Span;
 use steadfast_proto::temporal::enums::v1::{TimeoutType, WorkflowTaskFailedCause};
 use steadfast_proto::temporal::failure::v1::Failure;
@@ -170,8 +169,7 @@ impl Execution<'_, '_> {
         match task.phase {
             WorkflowTaskPhase::Scheduled { task: sequence } => {
                 if sequence != 0 {
-                    let queue = self.workflow_queue(&task.queue);
-                    task_queue::remove(self.set, &queue, sequence);
+                    self.remove_from_queue(&task.queue, sequence);
                 }
                 if !task.schedule_to_start.is_zero() {
                     let at = task.scheduled_at.after(task.schedule_to_start);
@@ -181,8 +179,7 @@ impl Execution<'_, '_> {
             }
             WorkflowTaskPhase::Started { at, .. } => {
                 if task.returned != 0 {
-                    let queue = self.workflow_queue(&task.queue);
-                    task_queue::remove(self.set, &queue, task.returned);
+                    self.remove_from_queue(&task.queue, task.returned);
                 }
                 let kind = DueKind::WorkflowTaskStartToClose { task: task.number };
                 self.remove_due(at.after(task.timeout), &kind);
@@ -194,36 +191,40 @@ impl Execution<'_, '_> {
     /// Moves a waiting task from its sticky queue to the normal queue, without an event. Returns false
     /// when there is no such task.
     pub(crate) fn move_to_normal_queue(&mut self) -> Result<bool, Fault> {
-        let Some(mut task) = self.run.workflow_task.take() else {
+        let Some(task) = self.run.workflow_task.as_mut().filter(|task| task.sticky) else {
             return Ok(false);
         };
-        let waits = match &mut task.phase {
+        let sequence = std::mem::take(match &mut task.phase {
             WorkflowTaskPhase::Scheduled { task } => task,
             WorkflowTaskPhase::Started { .. } => &mut task.returned,
-        };
-        let moves = task.sticky && *waits != 0;
-        if moves {
-            let sequence = std::mem::take(waits);
-            self.set.record_transition(&table::MOVED, task.state_name());
-            let queue = self.workflow_queue(&task.queue);
-            task_queue::remove(self.set, &queue, sequence);
-            // A speculative task needs a time-out in every queue, so its time-out stays.
-            let is_speculative = task.kind == WorkflowTaskKind::Speculative;
-            if !task.schedule_to_start.is_zero() && !is_speculative {
-                let at = task.scheduled_at.after(task.schedule_to_start);
-                self.remove_due(
-                    at,
-                    &DueKind::WorkflowTaskScheduleToStart { task: task.number },
-                );
-                task.schedule_to_start = Span::ZERO;
-            }
-            task.queue.clone_from(&self.run.task_queue);
-            task.sticky = false;
-            self.dispatch = true;
-            self.leaves_no_trace |= is_speculative;
+        });
+        if sequence == 0 {
+            return Ok(false);
         }
+        self.set.record_transition(&table::MOVED, task.state_name());
+        self.leaves_no_trace |= task.kind == WorkflowTaskKind::Speculative;
+        let queue = task.queue.clone();
+        self.remove_from_queue(&queue, sequence);
+        self.leave_sticky_queue();
+        self.dispatch = true;
+        Ok(true)
+    }
+
+    /// Makes a task of a sticky queue one of the normal queue. The task must be in no queue.
+    pub(in crate::execution) fn leave_sticky_queue(&mut self) {
+        let Some(mut task) = self.run.workflow_task.take_if(|task| task.sticky) else {
+            return;
+        };
+        // A speculative task needs a time-out in every queue, so its time-out stays.
+        if !task.schedule_to_start.is_zero() && task.kind != WorkflowTaskKind::Speculative {
+            let at = task.scheduled_at.after(task.schedule_to_start);
+            let kind = DueKind::WorkflowTaskScheduleToStart { task: task.number };
+            self.remove_due(at, &kind);
+            task.schedule_to_start = Span::ZERO;
+        }
+        task.queue.clone_from(&self.run.task_queue);
+        task.sticky = false;
         self.run.workflow_task = Some(task);
-        Ok(moves)
     }
 
     /// Offers a started task unchanged to the next poller of its queue, because its poller left before

@@ -49,6 +49,8 @@ pub(super) fn started(limits: &Limits, run: &Run, task: &WorkflowTask) -> Attrib
             .map_or_else(|| INLINE_REQUEST_ID.to_owned(), poll_request_id),
         suggest_continue_as_new: task.suggest_continue_as_new,
         suggest_continue_as_new_reasons: reasons,
+        target_worker_deployment_version_changed: run.added.versioning_override.is_none()
+            && (run.added.versioning.as_ref()).is_some_and(|it| it.notified.is_some()),
         history_size_bytes: task.history_bytes,
         worker_version: run.added.started_by.clone(),
         ..WorkflowTaskStartedEventAttributes::default()

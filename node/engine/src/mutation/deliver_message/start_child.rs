@@ -6,7 +6,7 @@ use crate::id::RunRef;
 use crate::mutation::id_policy::{self, Decision, Policies};
 use crate::mutation::new_run::{NewRun, open_new_run};
 use crate::read;
-use crate::reply::{Fault, Stop};
+use crate::reply::{Fault, Refusal, Stop};
 use crate::rules::Rule;
 use crate::tables::{MessageBody, ParentRef, Run, StartChild, WriteSet};
 use steadfast_proto::temporal::enums::v1::{
@@ -114,8 +114,9 @@ fn open_child(
         Decision::New { terminate } => terminate,
     };
     let mut author = source.clone();
+    let source = read::run(set, source)?;
     if set.follows(Rule::ChildrenFollowResets)
-        && let Some(run) = read::run(set, source)?
+        && let Some(run) = &source
     {
         author.number = run.author_of(initiated_event_id);
     }
@@ -125,11 +126,19 @@ fn open_child(
         initiated_event_id,
         root: start.root.clone(),
     };
-    let new_run = match NewRun::of_child(set, &namespace, start, parent) {
+    let mut new_run = match NewRun::of_child(set, &namespace, start, parent) {
         Ok(new_run) => new_run,
+        Err(Stop::Refused(Refusal::FailedPrecondition(_)))
+            if start.initiated.versioning_override.is_some() =>
+        {
+            return Ok(Err(Cause::InvalidVersioningOverride));
+        }
         Err(Stop::Refused(_) | Stop::RefusedWithChanges(_)) => return Ok(Err(Cause::Unspecified)),
         Err(Stop::Faulted(fault)) => return Err(fault.into()),
     };
+    if let Some(parent) = &source {
+        new_run.inherit_from(set, parent)?;
+    }
     if let Some(run) = terminate {
         id_policy::terminate_existing(set, &run, &new_run.run_id)?;
     }

@@ -25,10 +25,7 @@ pub(crate) fn lacks_worker(queue: &admin::TaskQueueSummary) -> bool {
 }
 
 pub(crate) async fn show(visit: Visit) -> Response {
-    let view = list(&visit)
-        .await
-        .unwrap_or_else(|status| View::failed(TITLE, &status));
-    visit.show(view.live(REFRESH_SECONDS))
+    visit.show_live(TITLE, REFRESH_SECONDS, list(&visit).await)
 }
 
 async fn list(visit: &Visit) -> Result<View, Status> {

@@ -128,6 +128,17 @@ impl Visit {
     pub(crate) fn show(&self, view: View) -> Response {
         frame::page(self, view)
     }
+
+    /// Shows a view, or why it cannot be read, and lets the script fetch it again and again.
+    pub(crate) fn show_live(
+        &self,
+        title: &str,
+        seconds: u32,
+        view: Result<View, Status>,
+    ) -> Response {
+        let view = view.unwrap_or_else(|status| View::failed(title, &status));
+        self.show(view.live(seconds))
+    }
 }
 
 pub(crate) fn address_of(parts: &Parts) -> Result<Address, Status> {

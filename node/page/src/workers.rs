@@ -18,10 +18,7 @@ const REFRESH_SECONDS: u32 = 5;
 const SILENT_MS: i64 = 130_000;
 
 pub(crate) async fn show(visit: Visit) -> Response {
-    let view = list(&visit)
-        .await
-        .unwrap_or_else(|status| View::failed(TITLE, &status));
-    visit.show(view.live(REFRESH_SECONDS))
+    visit.show_live(TITLE, REFRESH_SECONDS, list(&visit).await)
 }
 
 async fn list(visit: &Visit) -> Result<View, Status> {

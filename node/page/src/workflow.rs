@@ -39,7 +39,7 @@ const NOTICES: [(&str, &str); 5] = [
 pub(crate) async fn show(visit: Visit) -> Response {
     let mut run = match Run::describe(&visit).await {
         Ok(run) => run,
-        Err(status) => return visit.show(View::failed("Workflow", &status).live(REFRESH_SECONDS)),
+        Err(status) => return visit.show_live("Workflow", REFRESH_SECONDS, Err(status)),
     };
     let source = history::Source::of(&visit, &run);
     let ((), page) = tokio::join!(run.read_details(&visit), events::read(&visit, &source));

@@ -357,6 +357,7 @@ impl Api {
 fn poller_info(poller: SeenPoller) -> PollerInfo {
     let version = poller.worker;
     let has_options = !version.deployment_name.is_empty();
+    let has_capabilities = !(version.build_id.is_empty() || has_options && version.use_versioning);
     let mode = match version.use_versioning {
         true => WorkerVersioningMode::Versioned,
         false => WorkerVersioningMode::Unversioned,
@@ -370,12 +371,10 @@ fn poller_info(poller: SeenPoller) -> PollerInfo {
         last_access_time: Some(poller.last_access.to_proto()),
         identity: poller.identity,
         rate_per_second: task_queue::TASKS_PER_SECOND,
-        worker_version_capabilities: (!version.build_id.is_empty()).then_some(
-            WorkerVersionCapabilities {
-                build_id: version.build_id,
-                use_versioning: version.use_versioning,
-                deployment_series_name: String::new(),
-            },
-        ),
+        worker_version_capabilities: has_capabilities.then_some(WorkerVersionCapabilities {
+            build_id: version.build_id,
+            use_versioning: version.use_versioning,
+            deployment_series_name: String::new(),
+        }),
     }
 }

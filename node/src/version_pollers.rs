@@ -4,8 +4,9 @@
 //! A new leader has not seen the polls of its predecessor. So for a while it vouches only for the
 //! versions whose first poll it has seen itself.
 
+use parking_lot::Mutex;
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 use steadfast_engine::deployment::VersionId;
 use steadfast_engine::id::NamespaceNumber;
@@ -41,16 +42,12 @@ pub(crate) struct OpenPoll(LastPoll);
 
 impl Drop for OpenPoll {
     fn drop(&mut self) {
-        *lock(&self.0) = Instant::now();
+        *self.0.lock() = Instant::now();
     }
 }
 
-fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
-}
-
 fn is_recent(last: &LastPoll, retention: Duration) -> bool {
-    Arc::strong_count(last) > 1 || lock(last).elapsed() < retention
+    Arc::strong_count(last) > 1 || last.lock().elapsed() < retention
 }
 
 impl Workers {
@@ -81,7 +78,7 @@ impl VersionPollers {
         is_first: bool,
         retention: Duration,
     ) -> OpenPoll {
-        let mut versions = lock(&self.versions);
+        let mut versions = self.versions.lock();
         if !versions.contains_key(&version) {
             versions
                 .retain(|_, it| it.polled_within(it.retention) || !self.has_seen_all(it.retention));
@@ -107,7 +104,7 @@ impl VersionPollers {
 
     /// Forgets a version that was refused, so that refused polls take no memory.
     pub(crate) fn forget_refused(&self, version: &(NamespaceNumber, VersionId)) {
-        let mut versions = lock(&self.versions);
+        let mut versions = self.versions.lock();
         if versions
             .get(version)
             .is_some_and(|it| !it.polled_within(Duration::ZERO))
@@ -118,7 +115,7 @@ impl VersionPollers {
 
     /// Forgets a worker that has shut down.
     pub(crate) fn forget_worker(&self, namespace: NamespaceNumber, instance_key: &str) {
-        let mut versions = lock(&self.versions);
+        let mut versions = self.versions.lock();
         let later = versions.range_mut((namespace, VersionId::default())..);
         for (_, workers) in later.take_while(|((number, _), _)| *number == namespace) {
             workers.by_instance_key.remove(instance_key);
@@ -131,7 +128,7 @@ impl VersionPollers {
         version: &(NamespaceNumber, VersionId),
         retention: Duration,
     ) -> bool {
-        let versions = lock(&self.versions);
+        let versions = self.versions.lock();
         let workers = versions.get(version);
         let knows = self.has_seen_all(retention) || workers.is_some_and(|it| it.is_complete);
         knows && !workers.is_some_and(|it| it.polled_within(retention))

@@ -126,8 +126,14 @@ impl<'call> Scope<'call> {
     }
 }
 
-/// Reads the version that a request chooses. The deprecated string wins over the build id.
-fn chosen_build_id(name: &str, version: &str, build_id: &str) -> Result<Option<String>, Status> {
+/// Reads the version that a request chooses. The deprecated string wins over the build id. A version
+/// that the call may create needs a valid name; any other is looked for.
+fn chosen_build_id(
+    name: &str,
+    version: &str,
+    build_id: &str,
+    may_create: bool,
+) -> Result<Option<String>, Status> {
     deployment::check_deployment_name(name).map_err(convert_refusal)?;
     let chosen = match version {
         UNVERSIONED => return Ok(None),
@@ -137,10 +143,12 @@ fn chosen_build_id(name: &str, version: &str, build_id: &str) -> Result<Option<S
     };
     if chosen.deployment != name {
         return Err(invalid(format!(
-            "version '{version:.1000}' does not belong to deployment '{name}'"
+            "invalid version string '{version:.1000}' does not match deployment name '{name}'"
         )));
     }
-    chosen.check().map_err(convert_refusal)?;
+    if may_create || !chosen.fits_keys() {
+        chosen.check().map_err(convert_refusal)?;
+    }
     Ok(Some(chosen.build_id))
 }
 
@@ -155,7 +163,12 @@ pub(crate) async fn set_worker_deployment_current_version(
         return Err(invalid(NO_NAME));
     }
     let mut choice = Choice {
-        build_id: chosen_build_id(name, &request.version, &request.build_id)?,
+        build_id: chosen_build_id(
+            name,
+            &request.version,
+            &request.build_id,
+            request.allow_no_pollers,
+        )?,
         conflict_token: request.conflict_token,
         allow_no_pollers: request.allow_no_pollers,
         ..Choice::default()
@@ -186,7 +199,12 @@ pub(crate) async fn set_worker_deployment_ramping_version(
     let scope = Scope::enabled(api, &request.namespace).await?;
     let (name, percentage) = (&request.deployment_name, request.percentage);
     let mut choice = Choice {
-        build_id: chosen_build_id(name, &request.version, &request.build_id)?,
+        build_id: chosen_build_id(
+            name,
+            &request.version,
+            &request.build_id,
+            request.allow_no_pollers,
+        )?,
         conflict_token: request.conflict_token,
         allow_no_pollers: request.allow_no_pollers,
         ..Choice::default()

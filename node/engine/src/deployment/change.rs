@@ -198,7 +198,7 @@ impl<'set, 'tables> Open<'set, 'tables> {
         let origin = match self.deployment.request_id.as_deref() {
             Some(first) if first == request_id => return Ok(()),
             Some(_) => "",
-            None => " (created by the polls of workers)",
+            None => " (auto-created from worker polls)",
         };
         let name = &self.deployment.name;
         let text = format!("Worker Deployment with name {name:?} already exists{origin}");

@@ -1,10 +1,11 @@
 //! What callers attach to a version: metadata, and the compute configuration. The server only stores
 //! them, and starts no workers.
 
-use super::change::{Open, missing_version};
+use super::change::Open;
 use super::put_version;
 use crate::proto::Proto;
 use crate::reply::{Refusal, Stop};
+use crate::tables::DeploymentVersion;
 use prost::Message;
 use std::collections::{BTreeMap, BTreeSet};
 use steadfast_proto::temporal::compute::v1::{
@@ -21,13 +22,21 @@ const ATTACHED_BYTES_MAX: usize = 256 * 1024;
 const NAME_BYTES_MAX: usize = 255;
 
 impl Open<'_, '_> {
+    /// Temporal keeps a version in a workflow, and its refusal says so.
+    fn existing(&self, build_id: &str) -> Result<DeploymentVersion, Stop> {
+        let id = self.id(build_id);
+        let text =
+            format!("workflow not found for ID: temporal-sys-worker-deployment-version:{id}");
+        Ok(self.version(build_id)?.ok_or(Refusal::NotFound(text))?)
+    }
+
     pub(super) fn update_metadata(
         &mut self,
         build_id: &str,
         upserts: &VersionMetadata,
         removals: &[String],
     ) -> Result<VersionMetadata, Stop> {
-        let mut version = self.version(build_id)?.ok_or_else(missing_version)?;
+        let mut version = self.existing(build_id)?;
         let mut metadata = version.metadata.take().unwrap_or_default().0;
         metadata.entries.extend(upserts.entries.clone());
         for key in removals {
@@ -45,7 +54,7 @@ impl Open<'_, '_> {
         build_id: &str,
         request: &UpdateWorkerDeploymentVersionComputeConfigRequest,
     ) -> Result<(), Stop> {
-        let mut version = self.version(build_id)?.ok_or_else(missing_version)?;
+        let mut version = self.existing(build_id)?;
         let config = changed_compute_config(
             version.compute_config.take().unwrap_or_default().0,
             &request.compute_config_scaling_groups,

@@ -91,7 +91,8 @@ impl VersionId {
     }
 
     /// Returns false for names that are too long for any stored version.
-    pub(crate) fn fits_keys(&self) -> bool {
+    #[must_use]
+    pub fn fits_keys(&self) -> bool {
         self.deployment.len().max(self.build_id.len()) <= NAME_BYTES_MAX
     }
 }

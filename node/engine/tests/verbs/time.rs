@@ -29,7 +29,11 @@ pub(super) fn advance(script: &mut Script, args: &Args) {
             panic!("{due:?}")
         };
         let kind = format!("{:?}", due.kind);
-        let kind = kind.split([' ', '{']).next().unwrap_or_default().to_owned();
+        let kind = kind
+            .split([' ', '{', '('])
+            .next()
+            .unwrap_or_default()
+            .to_owned();
         let clock = script.clock(at);
         script.say(format!("{clock} {kind} of {}", due.run.id));
         script.apply(Mutation::FireDue(key));

@@ -27,23 +27,23 @@ pub(crate) async fn register_poller(
     (options, instance_key): (Option<&WorkerDeploymentOptions>, &str),
     deadline: Instant,
 ) -> Result<Option<OpenPoll>, Status> {
-    let Some(id) = options.and_then(VersionId::of_options) else {
-        return Ok(None);
-    };
-    id.check().map_err(convert_refusal)?;
-    let limits = api.limits()?;
-    validate::id_length(instance_key, "WorkerInstanceKey", &limits)?;
     let is_sticky = queue.kind == i32::from(TaskQueueKind::Sticky);
     let name = if is_sticky {
         &queue.normal_name
     } else {
         &queue.name
     };
-    if name.is_empty() {
+    if name.is_empty() && options.is_some() {
         return Err(invalid(
-            "NormalName must be set on sticky queue if UseVersioning is true or DeploymentOptions are set.",
+            "NormalName must be set on sticky queue when UseVersioning is true or DeploymentOptions are set.",
         ));
     }
+    let Some(id) = options.and_then(VersionId::of_options) else {
+        return Ok(None);
+    };
+    id.check().map_err(convert_refusal)?;
+    let limits = api.limits()?;
+    validate::id_length(instance_key, "WorkerInstanceKey", &limits)?;
     validate::task_queue_name(name, &limits)?;
     let scope = Scope::any(api, namespace).await?;
     if !scope.settings.is_enabled || api.require_rule(Rule::WorkerDeployments).is_err() {

@@ -145,7 +145,7 @@ pub(crate) async fn update_worker_deployment_version_metadata(
         .change(&id.deployment, &request.identity, change)
         .await?;
     Ok(wire::UpdateWorkerDeploymentVersionMetadataResponse {
-        metadata: changed.metadata,
+        metadata: changed.metadata.filter(|it| !it.entries.is_empty()),
     })
 }
 

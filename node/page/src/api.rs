@@ -75,6 +75,7 @@ calls! { AdminServiceClient in admin:
 
 calls! { OperatorServiceClient in operator:
     list_search_attributes(ListSearchAttributesRequest) -> ListSearchAttributesResponse;
+    list_nexus_endpoints(ListNexusEndpointsRequest) -> ListNexusEndpointsResponse;
 }
 
 calls! { WorkflowServiceClient in wire:
@@ -103,4 +104,8 @@ calls! { WorkflowServiceClient in wire:
     list_batch_operations(ListBatchOperationsRequest) -> ListBatchOperationsResponse;
     describe_batch_operation(DescribeBatchOperationRequest) -> DescribeBatchOperationResponse;
     list_workers(ListWorkersRequest) -> ListWorkersResponse;
+    list_worker_deployments(ListWorkerDeploymentsRequest) -> ListWorkerDeploymentsResponse;
+    describe_worker_deployment(DescribeWorkerDeploymentRequest) -> DescribeWorkerDeploymentResponse;
+    describe_worker_deployment_version(DescribeWorkerDeploymentVersionRequest)
+        -> DescribeWorkerDeploymentVersionResponse;
 }

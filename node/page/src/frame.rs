@@ -9,7 +9,7 @@ use maud::{DOCTYPE, Markup, html};
 use tonic::Status;
 
 /// The name of each tab, and the beginnings of the paths that belong to it. It opens the first.
-const TABS: [(&str, &[&str]); 8] = [
+const TABS: [(&str, &[&str]); 10] = [
     ("Cluster", &[address::CLUSTER]),
     (
         "Workflows",
@@ -19,6 +19,8 @@ const TABS: [(&str, &[&str]); 8] = [
     ("Schedules", &[address::SCHEDULES, address::SCHEDULE]),
     ("Batch jobs", &[address::BATCH_JOBS]),
     ("Workers", &[address::WORKERS]),
+    ("Deployments", &[address::DEPLOYMENTS, address::DEPLOYMENT]),
+    ("Nexus", &[address::ENDPOINTS]),
     ("Configuration", &[address::CONFIGURATION]),
     ("Connect", &[address::CONNECT]),
 ];

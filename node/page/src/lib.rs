@@ -9,6 +9,9 @@ mod batch_jobs;
 mod cluster;
 mod configuration;
 mod connect;
+mod deployment;
+mod deployments;
+mod endpoints;
 mod form;
 mod frame;
 mod login;
@@ -128,6 +131,9 @@ pub fn router(stack: Stack, options: Options) -> Router {
         )
         .route(address::BATCH_JOBS, get(batch_jobs::show))
         .route(address::WORKERS, get(workers::show))
+        .route(address::DEPLOYMENTS, get(deployments::show))
+        .route(address::DEPLOYMENT, get(deployment::show))
+        .route(address::ENDPOINTS, get(endpoints::show))
         .route(address::STYLE, file("text/css; charset=utf-8", STYLE))
         .route(
             address::SCRIPT,

@@ -1,7 +1,7 @@
 //! The pieces that several views share.
 
-use crate::text;
 use crate::visit::Visit;
+use crate::{address, text};
 use maud::{Markup, html};
 use steadfast_proto::temporal::enums::v1::WorkflowExecutionStatus;
 use tonic::{Code, Status};
@@ -110,6 +110,10 @@ pub(crate) fn facts(facts: &[(&str, Markup)]) -> Markup {
             }
         }
     }
+}
+
+pub(crate) fn queue_link(visit: &Visit, name: &str) -> Markup {
+    html! { a href=(visit.link(address::TASK_QUEUES).with("name", name)) { (text::name(name)) } }
 }
 
 /// Shows the links to the first and the next page of a list.

@@ -27,6 +27,12 @@ pub(crate) fn compact(payload: &Payload) -> String {
     }
 }
 
+/// Returns a line for each named value.
+pub(crate) fn named<'a>(values: impl Iterator<Item = (&'a String, &'a Payload)>) -> String {
+    let lines = values.map(|(name, value)| format!("{name}: {}", compact(value)));
+    lines.collect::<Vec<_>>().join("\n")
+}
+
 /// Returns the text of a JSON string without quotes, and any other payload as [`compact`] does.
 pub(crate) fn unquoted(payload: &Payload) -> String {
     let json = compact(payload);

@@ -79,11 +79,7 @@ fn row(visit: &Visit, worker: &WorkerHeartbeat) -> Markup {
         tr data-key=(worker.worker_instance_key) {
             th scope="row" { (text::whole(&worker.worker_identity)) }
             td { (state) }
-            td.name {
-                a href=(visit.link(address::TASK_QUEUES).with("name", &worker.task_queue)) {
-                    (text::name(&worker.task_queue))
-                }
-            }
+            td.name { (parts::queue_link(visit, &worker.task_queue)) }
             td.number { (slots(worker.workflow_task_slots_info.as_ref())) }
             td.number { (slots(worker.activity_task_slots_info.as_ref())) }
             td.name { (text::name(&worker.sdk_name)) " " (text::name(&worker.sdk_version)) }

@@ -1,6 +1,7 @@
 //! The page of one run: why it waits, what is pending, its timeline and its events.
 
 mod action;
+mod calls;
 pub(crate) mod download;
 mod events;
 mod history;
@@ -11,6 +12,7 @@ mod run;
 mod spans;
 pub(crate) mod stop;
 mod timeline;
+mod version;
 mod why;
 
 use crate::frame::{self, View};
@@ -59,7 +61,8 @@ fn view(visit: &Visit, run: &Run, page: &Result<events::Page, Status>) -> View {
     let reasons = why::reasons(run, &spans, visit.now);
     let more = reasons.iter().skip(1).take(MORE_REASONS_MAX);
     let more: Vec<_> = more.map(|reason| reason.sentence.clone()).collect();
-    let has_pending = run.is_open() && run.activities.len() + run.children.len() > 0;
+    let has_pending =
+        run.is_open() && run.activities.len() + run.children.len() + run.operations.len() > 0;
     let data = input_and_outcome(visit, run);
     let steps = html! { (pending::show(visit, run, &spans)) (timeline::show(visit, run, &spans)) };
     let body = html! {
@@ -78,7 +81,8 @@ fn view(visit: &Visit, run: &Run, page: &Result<events::Page, Status>) -> View {
         (events::show(visit, run, &spans, page))
     };
     let view = View::new(&run.execution.workflow_id, body);
-    let can_change = run.is_open() || run.history_problem.is_some() || page.is_err();
+    let can_change =
+        run.is_open() || run.sends_callbacks() || run.history_problem.is_some() || page.is_err();
     if can_change {
         view.live(REFRESH_SECONDS)
     } else {
@@ -121,9 +125,8 @@ fn facts(visit: &Visit, run: &Run, spans: &Spans<'_>) -> Markup {
         .filter_map(time::instant)
         .min()
         .filter(|_| run.is_open());
-    let queue = visit
-        .link(address::TASK_QUEUES)
-        .with("name", &info.task_queue);
+    let queue = visit.link(address::TASK_QUEUES);
+    let queue = queue.with("name", &info.task_queue);
     let size = text::bytes(info.history_size_bytes.unsigned_abs());
     let started = run.started.clone().unwrap_or_default();
     let parent = info.parent_execution.as_ref().map(|parent| {
@@ -151,6 +154,7 @@ fn facts(visit: &Visit, run: &Run, spans: &Spans<'_>) -> Markup {
             "Task queue",
             html! { a href=(queue) { (text::whole(&info.task_queue)) } },
         ),
+        ("Version", version::fact(visit, run)),
         ("Started", now.stamp(info.start_time)),
         ("Closed", now.stamp(info.close_time)),
         ("Duration", html! { (length.unwrap_or_default()) }),
@@ -265,10 +269,6 @@ fn description(run: &Run) -> String {
 
 fn named_values(values: Option<&BTreeMap<String, Payload>>) -> String {
     // Each run has this attribute, and its events show the builds too.
-    let values = values
-        .into_iter()
-        .flatten()
-        .filter(|(name, _)| *name != "BuildIds");
-    let lines = values.map(|(name, value)| format!("{name}: {}", payload::compact(value)));
-    lines.collect::<Vec<_>>().join("\n")
+    let values = values.into_iter().flatten();
+    payload::named(values.filter(|(name, _)| *name != "BuildIds"))
 }

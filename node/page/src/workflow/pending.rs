@@ -1,5 +1,6 @@
-//! The activities and children that a run waits for.
+//! The activities, children and Nexus operations that a run waits for, and its callbacks.
 
+use super::calls;
 use super::run::{Run, queue_of, type_of};
 use super::spans::Spans;
 use crate::parts::{self, Tone};
@@ -13,52 +14,57 @@ use steadfast_proto::temporal::workflow::v1::{PendingActivityInfo, PendingChildE
 
 /// Limits each table until the visitor asks for all. The server limits what a run can have.
 const ROWS_MAX: usize = 20;
+const ACTIVITY_HEADINGS: [&str; 4] = ["Activity", "State", "Task queue", "Details"];
 const CHILD_HEADINGS: [&str; 3] = ["Workflow ID", "Type", "When this run closes"];
 
 pub(super) fn show(visit: &Visit, run: &Run, spans: &Spans<'_>) -> Markup {
-    if !run.is_open() {
-        return html! {};
+    let mut activities: Vec<_> = run.activities.iter().collect();
+    activities.sort_by_key(|activity| Reverse(activity.attempt));
+    let activities = activities.into_iter().map(|it| activity_row(visit, it));
+    let children = run.children.iter().map(|it| child_row(visit, spans, it));
+    let operations = run
+        .operations
+        .iter()
+        .map(|it| calls::operation_row(visit, it));
+    let callbacks = run.callbacks.iter().enumerate();
+    let callbacks = callbacks.map(|(index, it)| calls::callback_row(visit, index, it));
+    html! {
+        @if run.is_open() {
+            (section(visit, "activities", "Pending activities", &ACTIVITY_HEADINGS, activities))
+            (section(visit, "children", "Pending children", &CHILD_HEADINGS, children))
+            (section(visit, "operations", "Pending Nexus operations", &calls::OPERATION_HEADINGS, operations))
+        }
+        (section(visit, "callbacks", "Callbacks", &calls::CALLBACK_HEADINGS, callbacks))
     }
+}
+
+/// Shows a table, unless it has no rows. On a small screen, rows with details become blocks.
+fn section(
+    visit: &Visit,
+    id: &str,
+    title: &str,
+    headings: &[&str],
+    rows: impl ExactSizeIterator<Item = Markup>,
+) -> Markup {
+    let count = rows.len();
     let rows_max = if visit.field("pending") == "all" {
         usize::MAX
     } else {
         ROWS_MAX
     };
-    let rest = |count: usize| {
-        html! {
-            @if count > rows_max {
-                p {
-                    a href=(visit.here().with("pending", "all")) {
-                        "Show all " (text::number(count as u64))
+    let rows = html! { @for row in rows.take(rows_max) { (row) } };
+    html! {
+        @if count > 0 {
+            section.stacks[headings.contains(&"Details")] id=(id) {
+                h2 { (title) }
+                (parts::table(title, headings, &rows))
+                @if count > rows_max {
+                    p {
+                        a href=(visit.here().with("pending", "all")) {
+                            "Show all " (text::number(count as u64))
+                        }
                     }
                 }
-            }
-        }
-    };
-    let mut activities: Vec<_> = run.activities.iter().collect();
-    activities.sort_by_key(|activity| Reverse(activity.attempt));
-    let headings = ["Activity", "State", "Task queue", "Details"];
-    html! {
-        @if !activities.is_empty() {
-            section.stacks #activities {
-                h2 { "Pending activities" }
-                (parts::table("Pending activities", &headings, &html! {
-                    @for activity in activities.iter().take(rows_max) {
-                        (activity_row(visit, activity))
-                    }
-                }))
-                (rest(activities.len()))
-            }
-        }
-        @if !run.children.is_empty() {
-            section #children {
-                h2 { "Pending children" }
-                (parts::table("Pending children", &CHILD_HEADINGS, &html! {
-                    @for child in run.children.iter().take(rows_max) {
-                        (child_row(visit, spans, child))
-                    }
-                }))
-                (rest(run.children.len()))
             }
         }
     }
@@ -124,11 +130,7 @@ fn activity_row(visit: &Visit, activity: &PendingActivityInfo) -> Markup {
                     @if activity.maximum_attempts > 0 { " of " (activity.maximum_attempts) }
                 }
             }
-            td.name {
-                a href=(visit.link(address::TASK_QUEUES).with("name", queue)) {
-                    (text::name(queue))
-                }
-            }
+            td.name { (parts::queue_link(visit, queue)) }
             td.prose {
                 (parts::facts(&[
                     ("Next attempt", now.stamp(activity.next_attempt_schedule_time)),

@@ -1,14 +1,14 @@
 //! What the page knows about a run. The work to read it does not grow with the history.
 
 use super::history::{Order, Source};
+use super::version::{self, Wanted};
 use crate::api::SIDE_LIMIT;
-use crate::time;
 use crate::visit::Visit;
 use bytes::Bytes;
 use std::collections::{BTreeMap, BTreeSet};
 use steadfast_proto::temporal::common::v1::WorkflowExecution;
 use steadfast_proto::temporal::enums::v1::{
-    TaskQueueType, TimeoutType, WorkflowExecutionStatus, WorkflowTaskFailedCause,
+    CallbackState, TaskQueueType, TimeoutType, WorkflowExecutionStatus, WorkflowTaskFailedCause,
 };
 use steadfast_proto::temporal::failure::v1::Failure;
 use steadfast_proto::temporal::history::v1::history_event::Attributes;
@@ -30,6 +30,10 @@ const ACTIVITY_QUEUES_MAX: usize = 8;
 /// Limits the pending children that are read. The oldest are most likely to be stuck.
 const CHILDREN_MAX: usize = 4;
 
+type Queue = (TaskQueueType, String);
+/// The latest poll of the workers that may get a task, and who they are.
+type LastPoll = (Option<i64>, Option<Wanted>);
+
 #[derive(Debug, Default)]
 pub(super) struct Run {
     pub(super) execution: WorkflowExecution,
@@ -39,6 +43,8 @@ pub(super) struct Run {
     pub(super) task: Option<workflow::PendingWorkflowTaskInfo>,
     pub(super) activities: Vec<workflow::PendingActivityInfo>,
     pub(super) children: Vec<workflow::PendingChildExecutionInfo>,
+    pub(super) operations: Vec<workflow::PendingNexusOperationInfo>,
+    pub(super) callbacks: Vec<workflow::CallbackInfo>,
     /// The oldest of `children`, without their own children's details.
     pub(super) child_runs: Vec<Run>,
     pub(super) started: Option<WorkflowExecutionStartedEventAttributes>,
@@ -47,7 +53,9 @@ pub(super) struct Run {
     /// Why `recent` is empty.
     pub(super) history_problem: Option<Status>,
     /// The latest poll of each queue that was read, or `None` for a queue without pollers.
-    pub(super) last_polls: BTreeMap<(TaskQueueType, String), Option<i64>>,
+    pub(super) last_polls: BTreeMap<Queue, Option<i64>>,
+    /// For the queues that have versions: the workers whose polls count.
+    pub(super) wanted: BTreeMap<Queue, Wanted>,
 }
 
 /// The end of a workflow task that did not complete.
@@ -80,6 +88,8 @@ impl Run {
             task: found.pending_workflow_task,
             activities: found.pending_activities,
             children: found.pending_children,
+            operations: found.pending_nexus_operations,
+            callbacks: found.callbacks,
             ..Self::default()
         })
     }
@@ -129,10 +139,18 @@ impl Run {
             Ok(recent) => self.recent = recent,
             Err(status) => self.history_problem = Some(status),
         }
-        self.last_polls = last_polls;
+        for (queue, found) in last_polls {
+            self.note_poll(queue, found);
+        }
     }
 
-    async fn read_polls(&self, visit: &Visit) -> BTreeMap<(TaskQueueType, String), Option<i64>> {
+    pub(super) fn note_poll(&mut self, queue: Queue, (at_ms, wanted): LastPoll) {
+        self.wanted
+            .extend(wanted.map(|wanted| (queue.clone(), wanted)));
+        self.last_polls.insert(queue, at_ms);
+    }
+
+    async fn read_polls(&self, visit: &Visit) -> Vec<(Queue, LastPoll)> {
         let names: BTreeSet<_> = self.activities.iter().map(queue_of).collect();
         let names = names.into_iter().take(ACTIVITY_QUEUES_MAX);
         let own = self
@@ -140,13 +158,44 @@ impl Run {
             .then_some((TaskQueueType::Workflow, &*self.info.task_queue));
         let queues = names.map(|name| (TaskQueueType::Activity, name)).chain(own);
         let reads: Vec<_> = queues
-            .map(|(kind, name)| read_last_poll(visit, kind, name))
+            .map(|(kind, name)| read_queue(visit, kind, name))
             .collect();
-        futures::future::join_all(reads)
-            .await
+        let (read, pinned) = tokio::join!(
+            futures::future::join_all(reads),
+            self.read_pinned_queues(visit)
+        );
+        let last_poll = |(queue, described): (Queue, wire::DescribeTaskQueueResponse)| {
+            let is_pinned = queue.0 == TaskQueueType::Workflow || pinned.contains(&queue);
+            let found = version::last_poll(&described, self.pin().filter(|_| is_pinned));
+            (queue, found)
+        };
+        read.into_iter().flatten().map(last_poll).collect()
+    }
+
+    /// Returns the queues of a pinned run's version. Its activities on other queues are not pinned.
+    async fn read_pinned_queues(&self, visit: &Visit) -> BTreeSet<Queue> {
+        let Some(pin) = self.pin().filter(|_| !self.activities.is_empty()) else {
+            return BTreeSet::new();
+        };
+        let request = wire::DescribeWorkerDeploymentVersionRequest {
+            namespace: visit.namespace.clone(),
+            deployment_version: Some(pin.clone()),
+            ..Default::default()
+        };
+        let api = visit.api.within(SIDE_LIMIT);
+        let described = api.describe_worker_deployment_version(request).await;
+        let queues = described.unwrap_or_default().version_task_queues;
+        queues
             .into_iter()
-            .flatten()
+            .map(|it| (it.r#type(), it.name))
             .collect()
+    }
+
+    /// Returns whether a callback is on its way.
+    pub(super) fn sends_callbacks(&self) -> bool {
+        use CallbackState::{BackingOff, Blocked, Scheduled};
+        let mut states = self.callbacks.iter().map(workflow::CallbackInfo::state);
+        states.any(|state| matches!(state, Scheduled | BackingOff | Blocked))
     }
 
     pub(super) fn is_open(&self) -> bool {
@@ -266,11 +315,11 @@ pub(super) async fn read_recent(source: &Source) -> Result<Vec<HistoryEvent>, St
     Ok(events)
 }
 
-async fn read_last_poll(
+async fn read_queue(
     visit: &Visit,
     kind: TaskQueueType,
     name: &str,
-) -> Option<((TaskQueueType, String), Option<i64>)> {
+) -> Option<(Queue, wire::DescribeTaskQueueResponse)> {
     let request = wire::DescribeTaskQueueRequest {
         namespace: visit.namespace.clone(),
         task_queue: Some(TaskQueue {
@@ -286,9 +335,5 @@ async fn read_last_poll(
         .describe_task_queue(request)
         .await
         .ok()?;
-    let polls = queue
-        .pollers
-        .iter()
-        .filter_map(|it| time::instant(it.last_access_time));
-    Some(((kind, name.to_owned()), polls.max()))
+    Some(((kind, name.to_owned()), queue))
 }

@@ -15,6 +15,7 @@ pub(super) enum Kind {
     Activity,
     Timer,
     Child,
+    Operation,
     Update,
     Signal,
     Marker,
@@ -139,6 +140,7 @@ pub(super) fn begin(attributes: &Is, begin_ms: i64) -> Option<Span<'_>> {
         Is::StartChildWorkflowExecutionInitiatedEventAttributes(it) => {
             span(Kind::Child, &it.workflow_id)
         }
+        Is::NexusOperationScheduledEventAttributes(it) => span(Kind::Operation, &it.operation),
         Is::WorkflowExecutionUpdateAcceptedEventAttributes(it) => {
             let input = it
                 .accepted_request
@@ -177,6 +179,11 @@ pub(super) fn continuation(attributes: &Is) -> Option<(i64, Option<Outcome>)> {
         Is::ActivityTaskFailedEventAttributes(it) => (it.scheduled_event_id, Failed),
         Is::ActivityTaskTimedOutEventAttributes(it) => (it.scheduled_event_id, TimedOut),
         Is::ActivityTaskCanceledEventAttributes(it) => (it.scheduled_event_id, Canceled),
+        Is::NexusOperationStartedEventAttributes(it) => return Some((it.scheduled_event_id, None)),
+        Is::NexusOperationCompletedEventAttributes(it) => (it.scheduled_event_id, Completed),
+        Is::NexusOperationFailedEventAttributes(it) => (it.scheduled_event_id, Failed),
+        Is::NexusOperationTimedOutEventAttributes(it) => (it.scheduled_event_id, TimedOut),
+        Is::NexusOperationCanceledEventAttributes(it) => (it.scheduled_event_id, Canceled),
         Is::TimerFiredEventAttributes(it) => (it.started_event_id, Fired),
         Is::TimerCanceledEventAttributes(it) => (it.started_event_id, Canceled),
         Is::ChildWorkflowExecutionStartedEventAttributes(it) => {

@@ -1,11 +1,14 @@
 //! Says in one sentence why a run waits, or how it ended. Makes no calls and reads no clock.
 
 mod activity;
+mod calls;
 #[cfg(test)]
 mod tests;
 
 use super::run::Run;
 use super::spans::{self, Kind, Spans};
+use super::version::Wanted;
+use crate::deployments::version_name;
 use crate::parts::{self, Tone};
 use crate::task_queues::POLL_INTERVAL_MAX_MS;
 use crate::time::{self, Now};
@@ -62,14 +65,16 @@ pub(super) fn reasons(run: &Run, spans: &Spans<'_>, now: Now) -> Vec<Reason> {
             tone,
             ..reason(Rank::Waiting, outcome(run, now))
         });
+        reasons.extend(calls::callbacks(run, now));
         return reasons;
     }
     if run.info.status() == WorkflowExecutionStatus::Paused {
-        reasons.push(reason(Rank::Held, html! { "The workflow is paused." }));
+        reasons.push(reason(Rank::Held, pause(run, now)));
     }
     reasons.extend(workflow_task(run, now));
     reasons.extend(delayed_start(run, now));
     reasons.extend(activity::reasons(run, now));
+    reasons.extend(calls::operations(run, now));
     let stuck = run.child_runs.iter().find_map(|it| stuck_child(it, now));
     reasons.extend(stuck.or_else(|| children(run)));
     reasons.extend(timers(spans, now));
@@ -98,6 +103,7 @@ pub(super) fn reasons(run: &Run, spans: &Spans<'_>, now: Now) -> Vec<Reason> {
             html! { (absent) ", so the next step will wait too." },
         ));
     }
+    reasons.extend(calls::callbacks(run, now));
     reasons.sort_by_key(|reason| reason.rank);
     reasons
 }
@@ -117,14 +123,40 @@ fn and_others(count: usize) -> Markup {
 
 /// Returns the beginning of a sentence, if it is known that no worker polls a queue.
 fn no_worker(run: &Run, kind: TaskQueueType, name: &str, now: Now) -> Option<Markup> {
-    match *run.last_polls.get(&(kind, name.to_owned()))? {
-        None => Some(html! { "No worker polls the queue " (bold(name)) }),
-        Some(at_ms) => (now.0 - at_ms > POLL_INTERVAL_MAX_MS as i64).then(|| {
-            html! {
-                "No worker has polled the queue " (bold(name)) " for "
-                (time::duration(now.0 - at_ms))
-            }
-        }),
+    let queue = (kind, name.to_owned());
+    let silence_ms = run.last_polls.get(&queue)?.map(|at_ms| now.0 - at_ms);
+    if silence_ms.is_some_and(|ms| ms <= POLL_INTERVAL_MAX_MS as i64) {
+        return None;
+    }
+    let polls = if silence_ms.is_some() {
+        "has polled"
+    } else {
+        "polls"
+    };
+    Some(html! {
+        @match run.wanted.get(&queue) {
+            None => { "No worker " (polls) },
+            Some(Wanted::Unversioned) => { "No version is current, and no unversioned worker " (polls) },
+            Some(Wanted::Pinned(version)) => {
+                "The workflow is pinned to " (version_name(version)) ", which no worker " (polls) " on"
+            },
+            Some(Wanted::Current(version)) => {
+                "Tasks go to " (version_name(version)) ", which no worker " (polls) " on"
+            },
+        }
+        " the queue " (bold(name))
+        @if let Some(ms) = silence_ms { " for " (time::duration(ms)) }
+    })
+}
+
+fn pause(run: &Run, now: Now) -> Markup {
+    let pause = run.extended.pause_info.clone().unwrap_or_default();
+    html! {
+        "The workflow is paused"
+        @if !pause.identity.is_empty() { " by " (text::name(&pause.identity)) }
+        @if pause.paused_time.is_some() { " since " (now.stamp(pause.paused_time)) }
+        @if !pause.reason.is_empty() { ": " (quoted(&pause.reason)) }
+        "."
     }
 }
 

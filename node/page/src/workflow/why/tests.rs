@@ -1,5 +1,7 @@
 //! Each case changes a run that waits for nothing, and names the sentences that follow.
 
+mod versions_and_calls;
+
 use super::*;
 use crate::text::tests::without_tags;
 use prost_types::{Duration, Timestamp};

@@ -2,7 +2,10 @@
 //! encoding of a run and of an activity with these fields.
 
 use crate::stored::{hex, known_encodings};
-use steadfast_engine::tables::{ActivityFields, QueueTaskFields, Record, RunFields, ScheduleRef};
+use prost::Message;
+use steadfast_engine::tables::{
+    ActivityFields, CallbackTotals, PauseFields, QueueTaskFields, Record, RunFields, ScheduleRef,
+};
 use steadfast_proto::temporal::common::v1::link::{Variant, WorkflowEvent};
 use steadfast_proto::temporal::common::v1::{Link, WorkerVersionStamp};
 
@@ -86,4 +89,30 @@ fn a_run_keeps_the_encoding_of_its_schedule() {
     });
     let bytes = bincode::serialize(&record).unwrap();
     assert_eq!(hex(&bytes), hex(&known["record Run with a schedule"]));
+}
+
+#[test]
+fn a_run_and_an_activity_keep_the_encoding_of_callbacks_and_pauses() {
+    let callbacks = Some(CallbackTotals {
+        last_number: 1,
+        count: 2,
+        bytes: 3,
+        untried: 4,
+        delays_deletion: true,
+    });
+    let totals = "ba030a08011002180320042801";
+    let activity = ActivityFields {
+        callbacks,
+        ..ActivityFields::default()
+    };
+    assert_eq!(hex(&activity.encode_to_vec()), totals);
+    let run = RunFields {
+        callbacks,
+        pause: Some(PauseFields {
+            at: 5,
+            ..PauseFields::default()
+        }),
+        ..RunFields::default()
+    };
+    assert_eq!(hex(&run.encode_to_vec()), format!("{totals}c203020805"));
 }

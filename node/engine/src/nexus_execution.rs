@@ -229,7 +229,7 @@ impl<'tables> Caller<'tables> for NexusExecution<'_, 'tables> {
         let failed = |failure| NexusOutcome::Failure(Proto::detached(&failure));
         let (status, outcome) = match end {
             OperationEnd::Completed(result) => {
-                let result = Proto::detached(&result.unwrap_or_default());
+                let result = Proto::detached(&result);
                 (Status::Completed, NexusOutcome::Result(result))
             }
             OperationEnd::Failed(failure) => (Status::Failed, failed(failure)),

@@ -202,7 +202,7 @@ fn end_attributes(operation: &NexusOperation, end: OperationEnd) -> Attributes {
         OperationEnd::Completed(result) => Attributes::NexusOperationCompletedEventAttributes(
             events::NexusOperationCompletedEventAttributes {
                 scheduled_event_id,
-                result,
+                result: Some(result),
                 request_id,
             },
         ),

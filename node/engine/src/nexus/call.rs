@@ -124,7 +124,7 @@ fn apply_outcome(
             operation::answer_cancel(caller, operation, Some(&failure.0))
         }
         CallOutcome::Completed { result, links } if is_start => {
-            let end = OperationEnd::Completed(result.as_deref().cloned());
+            let end = OperationEnd::completed(result.as_deref());
             operation::answer(caller, &operation, end, plain_links(links))
         }
         CallOutcome::Started { token, links } if is_start => {

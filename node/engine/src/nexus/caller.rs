@@ -15,10 +15,23 @@ use steadfast_proto::temporal::failure::v1::Failure;
 /// How an operation ended. A failure is the bare reason, without a wrapper that names the operation.
 #[derive(Debug)]
 pub(crate) enum OperationEnd {
-    Completed(Option<Payload>),
+    Completed(Payload),
     Failed(Failure),
     Canceled(Failure),
     TimedOut(Failure),
+}
+
+impl OperationEnd {
+    /// SDKs decode the result, so a missing one becomes a null payload, as in Temporal.
+    pub(crate) fn completed(result: Option<&Payload>) -> Self {
+        Self::Completed(result.cloned().unwrap_or_else(|| {
+            let encoding = ("encoding".to_owned(), "binary/null".into());
+            Payload {
+                metadata: [encoding].into(),
+                ..Payload::default()
+            }
+        }))
+    }
 }
 
 /// An execution that has operations, loaded for a change.

@@ -240,23 +240,26 @@ pub(crate) fn complete(
     let now = set.now;
     stored::disarm(set, &run, &operation);
     set.record_transition(&table::COMPLETED, operation.state_name());
-    let mut links = Vec::new();
     if operation.started_at.is_none() {
         let token = &completion.operation_token;
         if let Some(failure) = refuse_token(caller, token)? {
-            return finish(caller, &operation, OperationEnd::Failed(failure), links);
+            return finish(
+                caller,
+                &operation,
+                OperationEnd::Failed(failure),
+                Vec::new(),
+            );
         }
-        links = plain_links(&completion.links);
         let at = completion.start_time.map_or(now, |at| at.min(now));
         operation.note_started(token.clone(), at);
-        caller.operation_started(&operation, at, links.clone())?;
+        caller.operation_started(&operation, at, plain_links(&completion.links))?;
     }
     let end = match &completion.outcome {
-        CompletionOutcome::Succeeded(result) => OperationEnd::Completed(result.as_deref().cloned()),
+        CompletionOutcome::Succeeded(result) => OperationEnd::completed(result.as_deref()),
         CompletionOutcome::Failed(failure) => OperationEnd::Failed(failure.0.clone()),
         CompletionOutcome::Canceled(failure) => OperationEnd::Canceled(failure.0.clone()),
     };
-    finish(caller, &operation, end, links)
+    finish(caller, &operation, end, Vec::new())
 }
 
 /// Ends an operation if its deadline has passed.
@@ -301,7 +304,7 @@ fn finish(
     }
     let is_too_large = |result: &Payload| limits.exceeds_blob(result.encoded_len());
     let end = match end {
-        OperationEnd::Completed(Some(result)) if is_too_large(&result) => {
+        OperationEnd::Completed(result) if is_too_large(&result) => {
             OperationEnd::Failed(call_error("http: response body too large", true))
         }
         OperationEnd::Failed(failure) => OperationEnd::Failed(within_blob_limit(failure, &limits)),

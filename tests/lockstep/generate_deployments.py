@@ -17,12 +17,10 @@ OPTIONS: Options = {
     "dep_create_version": dict(request="r1"),
     "dep_delete_version": dict(force="1", form="old", by="other"),
     "dep_metadata": dict(remove="k1 k2", form="old", by="other"),
-    "dep_compute": dict(set="g", remove="g"),
-    "dep_validate": dict(set="g", remove="g"),
     "start": dict(OVERRIDE, retry="fast", eager="1"),
     "signal_start": OVERRIDE,
     "options": OVERRIDE,
-    "reset": dict(OVERRIDE, back="1 2"),
+    "reset": dict(back="1 2"),
     "complete": dict(force="1", take="1"),
     "activity": dict(eager="1"),
     "child": dict(retry="fast"),
@@ -67,9 +65,18 @@ class Deployments(Generator):
         step = self.pick(self.operator_calls() + self.workflow_calls(name))
         args = step.args
         if random.random() < OVERRIDE_CHANCES.get(step.op, 0):
-            args["pin"] = random.choice([*self.versions, "auto", *["none"] * (step.op in ("options", "reset"))])
+            # The servers differ on purpose in a pin during a transition, and in an old form that changes nothing.
+            info = side.run(name).info.versioning_info
+            versions = [] if step.op == "options" and info.HasField("version_transition") else self.versions
+            args["pin"] = random.choice([*versions, "auto", *["none"] * (step.op in ("options", "reset"))])
+            if step.op == "options" and info.HasField("versioning_override"):
+                args.pop("form", None)
+            if step.op == "start" and args["pin"] != "auto":
+                args.pop("eager", None)  # Steadfast gives a pinned task only to its version.
         else:
             args = {key: value for key, value in args.items() if key != "form" or step.op not in OVERRIDE_CHANCES}
+        if len(step.name) == 1:
+            args.pop("early", None)  # Temporal would create the deployment also for a call that it refuses.
         match step.op:
             case "join":
                 args = dict(random.choice([{}, dict(id=ACTIVITY)]), v=random.choice(self.versions))
@@ -90,7 +97,7 @@ class Deployments(Generator):
         routed = version[0] if self.random.random() < 0.2 else version
         # No worker ever polls with build 9, so it can be deleted.
         other = self.random.choice([version, "d9"])
-        rare = dict(create_version=0.5, delete_version=0.6, metadata=0.4, compute=0.1, validate=0.1, current=0.2)
+        rare = dict(create_version=0.5, delete_version=0.6, metadata=0.4, current=0.2)
         whole = dict(manager=0.3, create=0.3, delete=0.2, list=0.2)
         return [
             (2.2, "dep_current", routed),
@@ -136,4 +143,6 @@ class Deployments(Generator):
             others = [name for name in self.names if not self.side.run(name).is_open]
             ends: list[Choice] = [(3, "continue", "-"), (1, "finish", "-"), (1.5, "fail", "-")]
             commands.append(self.pick(ends + [(8, "child", other) for other in others if other != step.name]))
+            # Only Steadfast counts the activity of a closing run as a recent task of its queue.
+            commands = commands if commands[-1].op == "child" else commands[-1:]
         return replace(step, commands=tuple(commands))

@@ -6,7 +6,7 @@ from generate import Choice, Generator, Options
 from play_nexus import due_call, is_held
 from side import Side
 from steps import Step
-from views import SCHEDULED
+from views import NEAR_S, SCHEDULED, seconds
 
 OPERATIONS = ("n1", "n2")
 ERRORS = (
@@ -91,10 +91,13 @@ class Nexus(Generator):
         if key in side.nexus_tasks:
             answers = dict(complete=1.2, accept=6, fail=1.2, error=2.5 * (self.errors < MOST_ERRORS))
             choices += [(weight, "nexus_" + answer, operation) for answer, weight in answers.items()]
-        if key in side.nexus_starts:
+        # Two callbacks would race.
+        callbacks, pending = str(side.run("h").described.callbacks), side.run("a").operations()
+        is_taken = side.run("h").is_open and any(f"{other}-step" in callbacks for other in {*pending} - {operation})
+        if key in side.nexus_starts and not is_taken:
             label = side.nexus_starts[key].payload.data.decode().strip('"')
-            is_new = f"{operation}-{label}" not in str(side.run("h").described.callbacks)
-            choices.append((4 if is_new and operation in side.run("a").operations() else 0.2, "handle", operation))
+            is_new = f"{operation}-{label}" not in callbacks
+            choices.append((4 if is_new and operation in pending else 0.2, "handle", operation))
         return choices
 
     def commands(self, name: str) -> list[Step]:
@@ -108,7 +111,9 @@ class Nexus(Generator):
         for operation in OPERATIONS:
             pending = run.operations().get(operation)
             if pending:
-                chance, op = 0.05 if pending.HasField("cancellation_info") else 0.45, "cancel_nexus"
+                # Temporal sends no cancel shortly before a time-out, and a cancel before the start stops that time-out.
+                ends_soon = 0 < seconds(pending.start_to_close_timeout) < NEAR_S
+                chance, op = 0 if ends_soon else 0.05 if pending.HasField("cancellation_info") else 0.45, "cancel_nexus"
             elif operation in known and self.random.random() < 0.1:
                 chance, op = 1, "cancel_nexus"
             else:

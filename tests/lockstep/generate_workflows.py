@@ -243,11 +243,16 @@ class Pauses(Workflows):
 
     def __init__(self, seed: int, side: Side) -> None:
         super().__init__(seed, side)
-        self.themes -= {"time-outs"}
+        # Temporal 1.31 dispatches an activity that is reset during a pause.
+        self.themes -= {"time-outs", "operator"}
+        self.taste.update(poll=3, complete=3, pause=3, unpause=1)
 
     def client_calls(self, name: str) -> list[Choice]:
-        is_paused = self.side.run(name).is_paused
-        own: list[Choice] = [(0.5 if is_paused else 3, "pause", ""), (3 if is_paused else 0.3, "unpause", "")]
+        run = self.side.run(name)
+        # Temporal 1.32 treats a pending workflow task in another way than 1.31, which also fails before the first one.
+        can_pause = run.is_idle and bool(run.task_queue() or not run.is_open)
+        pause, unpause = (0.5, 3) if run.is_paused else (8 if run.is_open else 0.2, 0.3)
+        own: list[Choice] = [(pause * can_pause, "pause", ""), (unpause, "unpause", "")]
         # A refused call makes Temporal forget open updates.
         is_careful = self.side.is_closing(name) or self.side.unanswered("update", "update_start")
         return super().client_calls(name) + ([] if is_careful else own)

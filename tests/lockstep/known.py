@@ -3,15 +3,24 @@
 from pathlib import Path
 
 import known_activities
+import known_deployments
 import known_false_alarms
 import known_newer
+import known_nexus
 import known_resets
 import known_schedules
 import known_workflows
 from compare import Difference
 from scene import Known, Scene
 
-LISTED = [*known_activities.ALL, *known_resets.ALL, *known_schedules.ALL, *known_workflows.ALL]
+LISTED = [
+    *known_activities.ALL,
+    *known_deployments.ALL,
+    *known_nexus.ALL,
+    *known_resets.ALL,
+    *known_schedules.ALL,
+    *known_workflows.ALL,
+]
 KNOWN = [*LISTED, *known_newer.ALL, *known_false_alarms.ALL]
 
 

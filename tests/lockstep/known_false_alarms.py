@@ -127,6 +127,24 @@ def names_new_routing(scene: Scene, difference: Difference) -> bool:
 
 ALL = [
     false_alarm(
+        "a version that a refused call has created is CREATED in one answer of Temporal, and INACTIVE in another",
+        r"version\.\S+\.status = \w+_CREATED / \w+_INACTIVE",
+        lambda scene, _: any(
+            step["early"] and refused for step, refused in zip(scene.steps, scene.refused, strict=True)
+        ),
+    ),
+    false_alarm(
+        "Temporal retries a callback for ever if a later run has another operation with the same event id",
+        r"closed run\.callbacks\.last_attempt_failure\.message = handler error \(INTERNAL\) / handler error \(NOT_FOUND\).*",
+        lambda scene, _: len(scene.left.workflows["a"]) > 1,
+        ends=True,
+    ),
+    false_alarm(
+        "Temporal has several texts for an operation that has ended",
+        r"(closed )?run\.callbacks\.last_attempt_failure\.message = (handler error \(NOT_FOUND\): ).* / \2.*"
+        r"|WORKFLOW_TASK_FAILED\.failure\.message = .* an already complete operation .* / .* already completed operation .*",
+    ),
+    false_alarm(
         "Temporal makes a change of the routing twice, and returns the new routing as the previous one",
         r"dep_(current|ramp)\.previous_\S+ = .*",
         names_new_routing,

@@ -11,10 +11,20 @@ STANDALONE = "((closed )?activity|solo_result)"
 ALL = [
     newer(
         "answers have links and the first run id",
-        r"(start|signal|update|query|solo_start)\w*( error)?\S*"
+        r"(start|signal|update|query|solo_start|handle)\w*( error)?\S*"
         r"(link\.(workflow|activity)\S*|first_execution_run_id) = - / .*",
     ),
     newer("the event of a signal has its request id", r"WORKFLOW_EXECUTION_SIGNALED\.request_id = - / .*"),
+    newer(
+        "continue-as-new records its choice of a version", r"\w+_CONTINUED_AS_NEW\.initial_versioning_behavior = - / .*"
+    ),
+    newer(
+        "a task that comes with a completion is never the first to tell of a new target version",
+        r"WORKFLOW_TASK_STARTED\.target_worker_deployment_version_changed = True / -",
+        lambda scene, _: scene.step.op == "complete",
+        ends=True,
+    ),
+    newer("a declined version has its revision", r"\w+\.declined_target_version_upgrade\.revision_number = - / \d+"),
     newer("an eager activity task has its retry policy", r"complete\.activity_tasks\.retry_policy\S* = - / .*"),
     newer(
         "a standalone activity shows more fields",

@@ -107,12 +107,12 @@ ALL = [
     ),
     listed(
         "Events that a reset applies again",
-        r"WORKFLOW_EXECUTION_SIGNALED\.external_workflow_execution\.\w+ = - / .*",
+        r"WORKFLOW_EXECUTION_SIGNALED\.external_workflow_execution\.\w+ = - / .*|NEXUS_OPERATION_\w+\.links\S+ = - / .*",
         is_from_reset,
     ),
     listed(
         "Events that a reset applies again",
-        r"history: WORKFLOW_EXECUTION_\w+ / \w*CHILD_.*",
+        r"history: (WORKFLOW_EXECUTION|NEXUS_OPERATION)_\w+ / (\w*CHILD|NEXUS_OPERATION)_.*",
         only_order_differs,
         ends=True,
     ),

@@ -104,7 +104,7 @@ ALL = [
     listed("Repeated signal-with-start", r"signal_start\.started = - / True", repeats_signal_with_start),
     listed(
         "Repeated signal-with-start",
-        r"exists = True / False|signal_start: ALREADY_EXISTS / OK = .*",
+        r"exists = True / False|signal_start: (ALREADY_EXISTS|RESOURCE_EXHAUSTED) / OK = .*",
         repeats_signal_with_start,
         ends=True,
     ),

@@ -28,7 +28,9 @@ def number_token(side: Side, deployment: str, answer: Message) -> None:
 def hide_checks(*infos: Message) -> None:
     """Each check of the drainage moves this time, and the view would never rest."""
     for info in infos:
-        if info.drainage_info.HasField("last_checked_time"):
+        if not info.drainage_info.status:
+            info.ClearField("drainage_info")  # Temporal's summaries have times without a status.
+        elif info.drainage_info.HasField("last_checked_time"):
             info.drainage_info.last_checked_time.CopyFrom(info.drainage_info.last_changed_time)
 
 
@@ -146,15 +148,6 @@ def request(side: Side, step: Step, label: str) -> tuple[str, Fields]:
                 upsert_entries={step["set"]: payload(label)} if step["set"] else None,
                 remove_entries=step["remove"].split(),
             )
-        case "compute" | "validate":
-            # No provider of this type exists.
-            group = dict(scaling_group=dict(provider=dict(type="unknown")))
-            verb = "Update" if step.op == "dep_compute" else "Validate"
-            return verb + "WorkerDeploymentVersionComputeConfig", dict(
-                deployment_version=version(side, step.name),
-                compute_config_scaling_groups={step["set"]: group} if step["set"] else None,
-                remove_compute_config_scaling_groups=step["remove"].split(),
-            )
     raise ValueError(f"unknown step: {step}")
 
 
@@ -183,7 +176,7 @@ def list_row(side: Side, step: Step, _label: str) -> Answer:
             return row
 
 
-OPS = "current ramp manager create create_version delete delete_version metadata compute validate"
+OPS = "current ramp manager create create_version delete delete_version metadata"
 STEPS: dict[str, Callable[[Side, Step, str], Answer]] = {
     "join": join,
     "dep_list": list_row,

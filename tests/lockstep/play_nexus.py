@@ -12,6 +12,8 @@ from steps import Step
 from views import OPERATION_STARTED, SCHEDULED, Record
 
 EVENT_LINK = "temporal.api.common.v1.Link.WorkflowEvent"
+# Temporal calls itself by HTTP.
+HTTP_HEADERS = ["user-agent", "content-length", "nexus-callback-source"]
 QUEUES = ("nexus", "nexus2")
 UNKNOWN_ID = "00000000-0000-4000-8000-000000000000"
 
@@ -68,6 +70,12 @@ def without_times(task: Message) -> Message:
     """The headers of time-outs hold what is left of them. Only whole hours are kept."""
     shown = type(task).FromString(task.SerializeToString())
     header = shown.request.header
+    for key in HTTP_HEADERS:
+        header.pop(key, None)
+    if task.request.HasField("cancel_operation"):
+        # On Temporal, both depend on whether its cache still holds the headers of the start.
+        header.pop("operation-timeout", None)
+        shown.request.ClearField("capabilities")
     for key in [key for key in header if key.lower().endswith("-timeout")]:
         header[key] = f"{round(float(header[key][:-2]) / 3_600_000)}h" if header[key].endswith("ms") else "0h"
     return shown

@@ -40,9 +40,7 @@ class Peer:
         return text
 
     @nexus.workflow_run_operation
-    async def job(
-        self, context: nexus.WorkflowRunOperationContext, job_id: str
-    ) -> nexus.WorkflowHandle[str]:
+    async def job(self, context: nexus.WorkflowRunOperationContext, job_id: str) -> nexus.WorkflowHandle[str]:
         return await context.start_workflow(Job.run, job_id, id=job_id)
 
 

@@ -1,4 +1,4 @@
-//! The server of the tests of Nexus and of versions: one node, or the server at `SDK_TEST_SERVER`. With that
+//! The server of the tests of Nexus and of versions: one node, or the server at `XTASK_REAL_SERVER`. With that
 //! variable, the same tests check the SDK against Temporal's own server.
 
 use std::future::Future;
@@ -19,7 +19,7 @@ pub(crate) struct Server {
 
 impl Server {
     pub(crate) async fn start() -> Self {
-        let (address, cluster) = match std::env::var("SDK_TEST_SERVER") {
+        let (address, cluster) = match std::env::var("XTASK_REAL_SERVER") {
             Ok(address) => (address, None),
             Err(_) => {
                 let cluster = Cluster::start(1).await.unwrap();

@@ -1,5 +1,6 @@
 //! The command line that all examples share: worker, starter, or both in one process.
 
+use futures::future::{TryFutureExt, try_join_all};
 use std::error::Error;
 use std::fmt::Display;
 use std::io::Write;
@@ -54,12 +55,25 @@ pub async fn run<Starting>(
 where
     Starting: Future<Output = Outcome<()>>,
 {
+    let workers = |client: &Client, folder: &Path| Ok(vec![worker(client, folder)?]);
+    run_workers(options, workers, start).await
+}
+
+/// As [`run`], for an example with several workers.
+pub async fn run_workers<Starting>(
+    options: Options,
+    workers: impl FnOnce(&Client, &Path) -> Outcome<Vec<Worker>>,
+    start: impl FnOnce(Client, PathBuf) -> Starting,
+) -> ExitCode
+where
+    Starting: Future<Output = Outcome<()>>,
+{
     // Failures of workflows and activities appear in these logs.
     tracing_subscriber::fmt()
         .with_writer(std::io::stderr)
         .with_max_level(tracing_subscriber::filter::LevelFilter::WARN)
         .init();
-    match play(options, worker, start).await {
+    match play(options, workers, start).await {
         Ok(()) => ExitCode::SUCCESS,
         Err(wrong) => {
             // If standard error is closed, there is nobody to report to.
@@ -71,7 +85,7 @@ where
 
 async fn play<Starting>(
     options: Options,
-    worker: impl FnOnce(&Client, &Path) -> Outcome<Worker>,
+    workers: impl FnOnce(&Client, &Path) -> Outcome<Vec<Worker>>,
     start: impl FnOnce(Client, PathBuf) -> Starting,
 ) -> Outcome<()>
 where
@@ -81,27 +95,28 @@ where
     if options.part == Some(Part::Start) {
         return start(client, options.folder).await;
     }
-    let worker = worker(&client, &options.folder)?;
-    let stop = worker.shutdown_handle();
+    let workers = workers(&client, &options.folder)?;
+    let stop: Vec<_> = workers.iter().map(Worker::shutdown_handle).collect();
+    let working = try_join_all(workers.into_iter().map(Worker::run)).map_ok(drop);
     if options.part == Some(Part::Worker) {
         say("working; Ctrl-C ends it");
         tokio::spawn(shutdown_at_ctrl_c(stop));
-        return Ok(worker.run().await?);
+        return Ok(working.await?);
     }
-    let mut working = tokio::spawn(worker.run());
+    let mut working = tokio::spawn(working);
     let told = tokio::select! {
         told = start(client, options.folder) => told,
         ended = &mut working => return Ok(ended??),
     };
-    stop.shutdown();
+    stop.iter().for_each(ShutdownHandle::shutdown);
     working.await??;
     told
 }
 
-async fn shutdown_at_ctrl_c(stop: ShutdownHandle) {
+async fn shutdown_at_ctrl_c(stop: Vec<ShutdownHandle>) {
     // Without a handler, the signal ends the process anyway.
     tokio::signal::ctrl_c().await.ok();
-    stop.shutdown();
+    stop.iter().for_each(ShutdownHandle::shutdown);
 }
 
 /// Writes a line to standard output.

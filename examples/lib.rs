@@ -40,3 +40,16 @@ pub mod encryption {
     pub mod codec;
     pub mod workflows;
 }
+
+/// Two versions of a workflow run side by side.
+pub mod versions {
+    pub mod activities;
+    pub mod workflows;
+}
+
+/// A shop calls the service of the payments team.
+pub mod other_team {
+    pub mod contract;
+    pub mod service;
+    pub mod workflows;
+}

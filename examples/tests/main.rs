@@ -9,12 +9,16 @@ mod encryption;
 mod massive_cron;
 #[path = "../order/tests.rs"]
 mod order;
+#[path = "../other_team/tests.rs"]
+mod other_team;
 #[path = "../provisioning/tests.rs"]
 mod provisioning;
 #[path = "../subscription_billing/tests.rs"]
 mod subscription_billing;
 #[path = "../travel_saga/tests.rs"]
 mod travel_saga;
+#[path = "../versions/tests.rs"]
+mod versions;
 
 use std::path::{Path, PathBuf};
 use std::time::{Duration, SystemTime};
@@ -22,9 +26,11 @@ use steadfast_examples::encryption::workflows::Examine;
 use steadfast_examples::ledger::{Entry, Ledger};
 use steadfast_examples::massive_cron::workflows::Job;
 use steadfast_examples::order::workflows::ProcessOrder;
+use steadfast_examples::other_team::workflows::Checkout;
 use steadfast_examples::provisioning::workflows::Provisioning;
 use steadfast_examples::subscription_billing::workflows::Billing;
 use steadfast_examples::travel_saga::workflows::BookTrip;
+use steadfast_examples::versions::workflows::Parcel;
 use steadfast_sdk::{History, Replayer, WorkflowHandle};
 
 const MINUTE: Duration = Duration::from_secs(60);
@@ -47,8 +53,10 @@ fn replayer() -> Replayer {
     Replayer::new()
         .workflow::<BookTrip>()
         .workflow::<Billing>()
+        .workflow::<Checkout>()
         .workflow::<Examine>()
         .workflow::<Job>()
+        .workflow::<Parcel>()
         .workflow::<ProcessOrder>()
         .workflow::<Provisioning>()
 }
@@ -79,9 +87,11 @@ async fn histories_of_before_are_replayed() {
         "encryption",
         "massive_cron",
         "order",
+        "other_team",
         "provisioning",
         "subscription_billing",
         "travel_saga",
+        "versions",
     ] {
         let mut replayed = 0;
         for file in std::fs::read_dir(histories(example)).unwrap() {

@@ -10,7 +10,7 @@ use std::process::Command;
 pub(crate) struct ExampleArgs {
     /// Run the example in this folder of `examples`
     #[arg(value_parser = ["order", "travel_saga", "subscription_billing", "provisioning",
-                          "massive_cron", "encryption"])]
+                          "massive_cron", "encryption", "versions", "other_team"])]
     name: String,
     /// Use the programs of the last build
     #[arg(long)]

@@ -2,6 +2,7 @@
 
 mod a_batch_operates_once;
 mod a_completed_activity_is_not_handed_out_again;
+mod a_pinned_run_never_meets_another_version;
 mod a_repeat_with_another_body_has_no_effect;
 mod a_request_id_has_one_effect;
 mod a_run_closes_once;
@@ -88,6 +89,7 @@ checkers! {
     scheduled_actions_are_taken_once,
     a_batch_operates_once,
     an_operation_ends_once,
+    a_pinned_run_never_meets_another_version,
     enough_has_happened,
 }
 

@@ -85,6 +85,11 @@ pub enum CallRequest {
     },
     /// DescribeSchedule.
     DescribeSchedule { schedule_id: String },
+    /// SetWorkerDeploymentCurrentVersion, or SetWorkerDeploymentRampingVersion with a percentage.
+    SetVersion {
+        build_id: String,
+        ramp_percentage: Option<u8>,
+    },
     /// StartBatchOperation: signals or terminates workflows. The job id is also the signal's name and
     /// the reason.
     StartBatch {
@@ -143,6 +148,7 @@ impl CallRequest {
             | CallRequest::CreateSchedule { .. }
             | CallRequest::PatchSchedule { .. }
             | CallRequest::DescribeSchedule { .. }
+            | CallRequest::SetVersion { .. }
             | CallRequest::StartBatch { .. }
             | CallRequest::DescribeBatch { .. } => true,
             CallRequest::CompleteActivity { .. }
@@ -261,6 +267,15 @@ pub enum DeliveredTask {
     },
 }
 
+/// A task that a worker of a deployment version received.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct VersionedDelivery {
+    pub run_id: String,
+    pub build_id: String,
+    /// The event that started a workflow task; `None` for an activity.
+    pub started_event_id: Option<i64>,
+}
+
 /// A timer as its worker sees it.
 #[derive(Debug, Clone, PartialEq, Eq, serde::Serialize)]
 pub struct SeenTimer {
@@ -291,6 +306,8 @@ pub struct Journal {
     pub deliveries: Vec<Delivery>,
     /// In the order in which the handlers decided them.
     pub nexus_answers: Vec<NexusAnswer>,
+    /// The deliveries to versioned workers once more, with their versions.
+    pub versioned: Vec<VersionedDelivery>,
     /// Ordered by run id and timer id.
     pub timers: BTreeMap<(String, String), SeenTimer>,
 }

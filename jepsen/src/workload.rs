@@ -11,6 +11,7 @@ mod schedules;
 pub mod script;
 mod transport;
 pub mod typed;
+mod versions;
 mod workflow_worker;
 
 pub use caller::{Caller, Habits};
@@ -25,6 +26,7 @@ use steadfast_proto::temporal::enums::v1::TaskQueueKind;
 use steadfast_proto::temporal::taskqueue::v1::TaskQueue;
 use tokio::task::JoinHandle;
 use tokio::time::Instant;
+use versions::Version;
 
 /// The namespace of all test workflows.
 pub const NAMESPACE: &str = "default";
@@ -44,19 +46,26 @@ pub fn typed_worker(caller: &Caller, number: u64) -> JoinHandle<()> {
 /// Starts a workflow worker, an activity worker and a Nexus worker. They run until they are aborted.
 pub fn pair(caller: &Caller, number: u64) -> [JoinHandle<()>; 3] {
     [
-        tokio::spawn(workflow_worker::run(caller.fork(1_000 + number))),
-        tokio::spawn(activity_worker::run(caller.fork(2_000 + number))),
+        tokio::spawn(workflow_worker::run(
+            caller.fork(1_000 + number),
+            Version::default(),
+        )),
+        tokio::spawn(activity_worker::run(
+            caller.fork(2_000 + number),
+            Version::default(),
+        )),
         tokio::spawn(nexus::work(caller.fork(8_000 + number))),
     ]
 }
 
-/// Starts the clients that create schedules and batch jobs. They begin nothing new after a moment, and
-/// end when all schedules and jobs have ended.
+/// Starts the clients that create schedules and batch jobs, and move the versions of a deployment. They
+/// begin nothing new after a moment, and end when all that they began has ended.
 pub fn automate(caller: &Caller, until: Instant) -> Vec<JoinHandle<()>> {
     let schedules = (4_000..).zip(schedules::PLANS);
     let mut clients: Vec<_> = schedules
         .map(|(number, plan)| tokio::spawn(schedules::run(caller.fork(number), plan, until)))
         .collect();
+    clients.push(tokio::spawn(versions::run(caller.fork(7_000), until)));
     clients.push(tokio::spawn(batch_jobs::run(caller.fork(5_000), until)));
     clients.push(tokio::spawn(nexus::run(caller.fork(5_500), until)));
     clients

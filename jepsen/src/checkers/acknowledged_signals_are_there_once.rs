@@ -31,6 +31,7 @@ fn signal_of(asked: &CallRequest) -> Option<(&str, &str)> {
         | CallRequest::CreateSchedule { .. }
         | CallRequest::PatchSchedule { .. }
         | CallRequest::DescribeSchedule { .. }
+        | CallRequest::SetVersion { .. }
         | CallRequest::StartBatch { .. }
         | CallRequest::DescribeBatch { .. }
         | CallRequest::CompleteActivity { .. }

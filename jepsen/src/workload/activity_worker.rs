@@ -1,9 +1,10 @@
 //! An activity worker that is sometimes slow, fails activities, or dies during an activity.
 
+use super::NAMESPACE;
 use super::caller::Caller;
 use super::recorded_call::{Tries, done};
 use super::transport::Workflow;
-use super::{NAMESPACE, queue};
+use super::versions::Version;
 use crate::operation::{CallRequest, DeliveredTask, Delivery};
 use rand::Rng;
 use std::time::Duration;
@@ -22,24 +23,32 @@ const TRIES: Tries = Tries {
     pause: PAUSE,
 };
 
-pub(super) async fn run(caller: Caller) {
+pub(super) async fn run(caller: Caller, version: Version) {
     loop {
         let polled_at = caller.now();
         let poll = wire::PollActivityTaskQueueRequest {
             namespace: NAMESPACE.into(),
-            task_queue: queue(),
-            identity: "worker".into(),
+            task_queue: version.queue(),
+            identity: version.identity(),
+            deployment_options: version.options(),
             ..Default::default()
         };
         let polled = caller.call(POLL, poll, Workflow::poll_activity_task_queue);
         match polled.await {
-            Ok(task) if !task.task_token.is_empty() => perform(&caller, task, polled_at).await,
+            Ok(task) if !task.task_token.is_empty() => {
+                perform(&caller, version, task, polled_at).await
+            }
             Ok(_) | Err(_) => sleep(PAUSE).await,
         }
     }
 }
 
-async fn perform(caller: &Caller, task: wire::PollActivityTaskQueueResponse, polled: Duration) {
+async fn perform(
+    caller: &Caller,
+    version: Version,
+    task: wire::PollActivityTaskQueueResponse,
+    polled: Duration,
+) {
     let run_id = task.workflow_execution.clone().unwrap_or_default().run_id;
     let (activity_id, attempt) = (task.activity_id.clone(), task.attempt);
     caller.journal().deliveries.push(Delivery {
@@ -51,6 +60,7 @@ async fn perform(caller: &Caller, task: wire::PollActivityTaskQueueResponse, pol
         },
         attempt,
     });
+    version.record(caller, &run_id, None);
     let habits = caller.habits();
     if caller.happens(habits.dies) {
         return;
@@ -71,7 +81,7 @@ async fn perform(caller: &Caller, task: wire::PollActivityTaskQueueResponse, pol
     };
     let request = wire::RespondActivityTaskCompletedRequest {
         task_token: task.task_token,
-        identity: "worker".into(),
+        identity: version.identity(),
         namespace: NAMESPACE.into(),
         ..Default::default()
     };

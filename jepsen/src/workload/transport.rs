@@ -163,6 +163,12 @@ calls! {
     respond_nexus_task_completed(RespondNexusTaskCompletedRequest)
         -> RespondNexusTaskCompletedResponse,
     respond_nexus_task_failed(RespondNexusTaskFailedRequest) -> RespondNexusTaskFailedResponse,
+    describe_worker_deployment_version(DescribeWorkerDeploymentVersionRequest)
+        -> DescribeWorkerDeploymentVersionResponse,
+    set_worker_deployment_current_version(SetWorkerDeploymentCurrentVersionRequest)
+        -> SetWorkerDeploymentCurrentVersionResponse,
+    set_worker_deployment_ramping_version(SetWorkerDeploymentRampingVersionRequest)
+        -> SetWorkerDeploymentRampingVersionResponse,
     create_schedule(CreateScheduleRequest) -> CreateScheduleResponse,
     patch_schedule(PatchScheduleRequest) -> PatchScheduleResponse,
     describe_schedule(DescribeScheduleRequest) -> DescribeScheduleResponse,

@@ -4,7 +4,8 @@ use super::caller::Caller;
 use super::recorded_call::{Tries, done};
 use super::script::Past;
 use super::transport::Workflow;
-use super::{NAMESPACE, payload, queue};
+use super::versions::Version;
+use super::{NAMESPACE, payload};
 use crate::operation::{CallRequest, DeliveredTask, Delivery, SeenTimer, hash};
 use prost::{Message as _, Name};
 use std::time::Duration;
@@ -33,24 +34,32 @@ const TRIES: Tries = Tries {
 /// Limits the pages of a history. Scripts have short histories.
 const PAGES_MAX: usize = 20;
 
-pub(super) async fn run(caller: Caller) {
+pub(super) async fn run(caller: Caller, version: Version) {
     loop {
         let polled_at = caller.now();
         let poll = wire::PollWorkflowTaskQueueRequest {
             namespace: NAMESPACE.into(),
-            task_queue: queue(),
-            identity: "worker".into(),
+            task_queue: version.queue(),
+            identity: version.identity(),
+            deployment_options: version.options(),
             ..Default::default()
         };
         let polled = caller.call(POLL, poll, Workflow::poll_workflow_task_queue);
         match polled.await {
-            Ok(task) if !task.task_token.is_empty() => perform(&caller, task, polled_at).await,
+            Ok(task) if !task.task_token.is_empty() => {
+                perform(&caller, version, task, polled_at).await
+            }
             Ok(_) | Err(_) => sleep(PAUSE).await,
         }
     }
 }
 
-async fn perform(caller: &Caller, task: wire::PollWorkflowTaskQueueResponse, polled: Duration) {
+async fn perform(
+    caller: &Caller,
+    version: Version,
+    task: wire::PollWorkflowTaskQueueResponse,
+    polled: Duration,
+) {
     let arrived = caller.now();
     let Some(events) = history(caller, &task).await else {
         return;
@@ -72,6 +81,7 @@ async fn perform(caller: &Caller, task: wire::PollWorkflowTaskQueueResponse, pol
         },
         attempt: task.attempt,
     });
+    version.record(caller, &execution.run_id, Some(task.started_event_id));
     note_fired(caller, &execution.run_id, &past);
     let habits = caller.habits();
     if caller.happens(habits.dies) {
@@ -82,6 +92,7 @@ async fn perform(caller: &Caller, task: wire::PollWorkflowTaskQueueResponse, pol
     }
     let (messages, mut commands) = updates(&task);
     commands.extend(past.decide(&execution.workflow_id, &execution.run_id));
+    version.keep_on_queue(&mut commands);
     note_asked(caller, &execution.run_id, &commands);
     let answer = payload(&seen(&execution.run_id, &past));
     let result = |id: &String| {
@@ -96,7 +107,9 @@ async fn perform(caller: &Caller, task: wire::PollWorkflowTaskQueueResponse, pol
         task_token: task.task_token.clone(),
         commands,
         messages,
-        identity: "worker".into(),
+        identity: version.identity(),
+        deployment_options: version.options(),
+        versioning_behavior: version.behavior(&execution.workflow_id).into(),
         query_results: task.queries.keys().map(result).collect(),
         namespace: NAMESPACE.into(),
         ..Default::default()

@@ -102,7 +102,7 @@ pub enum VersioningOverride {
 }
 
 impl VersioningOverride {
-    pub(super) fn to_wire(&self) -> workflow::VersioningOverride {
+    pub(crate) fn to_wire(&self) -> workflow::VersioningOverride {
         let chosen = match self {
             VersioningOverride::AutoUpgrade => Override::AutoUpgrade(true),
             VersioningOverride::Pinned {

@@ -1,5 +1,6 @@
 //! Child workflows, and messages to other workflows.
 
+use crate::client::VersioningOverride;
 use crate::converter::{Arguments, Value, non_empty_payloads};
 use crate::definition::{Signal, Workflow};
 use crate::duration::to_wire;
@@ -90,6 +91,7 @@ pub struct ChildCall<W, I, O> {
     input: Option<I>,
     options: ChildOptions,
     memo: Option<crate::client::Memo>,
+    versioning_override: Option<VersioningOverride>,
     begun: Option<(String, OperationFuture, OperationFuture)>,
     place: &'static Location<'static>,
     output: PhantomData<fn() -> (W, O)>,
@@ -117,6 +119,7 @@ pub fn child<W, I: Arguments, O: Value>(
         input: Some(input),
         options: ChildOptions::default(),
         memo: None,
+        versioning_override: None,
         begun: None,
         place: Location::caller(),
         output: PhantomData,
@@ -205,6 +208,12 @@ impl<W, I: Arguments, O: Value> ChildCall<W, I, O> {
     /// Sets the order of the child's tasks in the queue.
     pub fn priority(mut self, priority: impl Into<Priority>) -> Self {
         self.options.priority = Some(priority.into());
+        self
+    }
+
+    /// Chooses the version of the workers that run the child, instead of inheriting the parent's.
+    pub fn versioning_override(mut self, versioning_override: VersioningOverride) -> Self {
+        self.versioning_override = Some(versioning_override);
         self
     }
 
@@ -334,6 +343,10 @@ impl<W, I: Arguments, O: Value> ChildCall<W, I, O> {
             memo,
             search_attributes: options.search_attributes.clone(),
             priority: options.priority.clone(),
+            versioning_override: self
+                .versioning_override
+                .as_ref()
+                .map(VersioningOverride::to_wire),
             ..Default::default()
         };
         let summary = options.summary.as_ref();

@@ -61,6 +61,19 @@ impl Moves {
     }
 }
 
+/// Returns the version that runs it.
+#[workflow]
+async fn which() -> Result<String> {
+    build().await
+}
+
+/// Returns the versions of a plain child, and of one that follows the routing.
+#[workflow]
+async fn parent() -> Result<(String, String)> {
+    let free = wf::child(Which::RUN, ()).versioning_override(VersioningOverride::AutoUpgrade);
+    wf::try_join!(wf::child(Which::RUN, ()), free)
+}
+
 /// Starts workers of the versions `1` and `2`, and makes the first one current.
 async fn two_versions() -> (Server, DeploymentHandle) {
     let mut server = Server::start().await;
@@ -69,6 +82,8 @@ async fn two_versions() -> (Server, DeploymentHandle) {
         let worker = Worker::builder(&server.client, &server.name)
             .deployment(&server.name, build_id, VersioningBehavior::Pinned)
             .workflow::<Stays>()
+            .workflow::<Which>()
+            .workflow::<Parent>()
             .workflow_with::<Moves>(VersioningBehavior::AutoUpgrade)
             .activity(BUILD, move || async move { Ok(build_id.to_owned()) });
         server.run(worker);
@@ -150,4 +165,16 @@ async fn a_ramp_and_an_override_choose_another_version_than_the_current_one() {
     let unversioned = Worker::builder(client, &server.name);
     let unversioned = unversioned.workflow_with::<Moves>(VersioningBehavior::Pinned);
     assert!(matches!(unversioned.build(), Err(WorkerError::Option(_))));
+}
+
+/// Temporal's server knows overrides of children from release 1.32 on.
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_child_inherits_its_version_unless_it_has_an_override() {
+    let (server, _deployment) = two_versions().await;
+    let options = StartOptions::on(&server.name).versioning_override(VersioningOverride::Pinned {
+        deployment_name: server.name.clone(),
+        build_id: "2".to_owned(),
+    });
+    let parent = server.client.start(Parent::RUN, (), options).await.unwrap();
+    assert_eq!(parent.result().await.unwrap(), ("2".into(), "1".into()));
 }

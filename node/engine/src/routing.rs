@@ -21,6 +21,7 @@ use crate::id::{QueueKey, RunRef, WorkerVersion};
 use crate::reply::Fault;
 use crate::rules::Rule;
 use crate::tables::{RoutingTarget, Run, WriteSet};
+use steadfast_planted::{Bug, planted};
 use steadfast_proto::temporal::enums::v1::ContinueAsNewVersioningBehavior;
 
 /// How a task finds its version under any routing of its queue.
@@ -83,7 +84,11 @@ pub(crate) fn workflow_version(set: &WriteSet<'_>, run: &Run) -> Result<Option<V
     if !set.follows(Rule::WorkerDeployments) {
         return Ok(None);
     }
-    Route::of_run(run).resolve(set, &run.normal_queue())
+    let route = match planted(Bug::ClaimIgnoresPin) {
+        true => Route::Target(ramp_hash(&run.run.id)),
+        false => Route::of_run(run),
+    };
+    route.resolve(set, &run.normal_queue())
 }
 
 /// Returns the version that gets an activity. `workflow` is `None` for a standalone activity.
@@ -100,7 +105,11 @@ pub(crate) fn activity_version(
         return Ok(None);
     }
     match workflow.and_then(Run::pinned_version) {
-        Some(version) if has_queue(set, &version, queue)? => Ok(Some(version)),
+        Some(version)
+            if has_queue(set, &version, queue)? && !planted(Bug::ActivityClaimIgnoresPin) =>
+        {
+            Ok(Some(version))
+        }
         None if workflow.is_some_and(Run::is_in_transition) => Ok(Some(VersionId::default())),
         Some(_) | None => Route::Target(ramp_hash(&owner.id)).resolve(set, queue),
     }

@@ -119,6 +119,10 @@ bugs! {
         "A message sometimes stays in the outbox although it was delivered, and the receiver does not notice.";
     ClosedRunStaysListed "closed_run_stays_listed" "node/engine"
         "A run that closes keeps the row of an open one.";
+    ClaimIgnoresPin "claim_ignores_pin" "node/engine"
+        "The current version may claim the workflow task of a run that is pinned to another one.";
+    ActivityClaimIgnoresPin "activity_claim_ignores_pin" "node/engine"
+        "The current version may claim an activity of a run that is pinned to another one.";
     MissedTimesForgotten "missed_times_forgotten" "node/engine"
         "A schedule takes only the first of several times that are due.";
     BatchOperationDropped "batch_operation_dropped" "node/engine"

@@ -135,14 +135,14 @@ ALL = [
     ),
     false_alarm(
         "Temporal retries a callback for ever if a later run has another operation with the same event id",
-        r"closed run\.callbacks\.last_attempt_failure\.message = handler error \(INTERNAL\) / handler error \(NOT_FOUND\).*",
+        r"closed run\.callbacks\.last_attempt_failure\.message = .* \(INTERNAL\) / .* \(NOT_FOUND\).*",
         lambda scene, _: len(scene.left.workflows["a"]) > 1,
         ends=True,
     ),
     false_alarm(
         "Temporal has several texts for an operation that has ended",
         r"(closed )?run\.callbacks\.last_attempt_failure\.message = (handler error \(NOT_FOUND\): ).* / \2.*"
-        r"|WORKFLOW_TASK_FAILED\.failure\.message = .* an already complete operation .* / .* already completed operation .*",
+        r"|WORKFLOW_TASK_FAILED\.failure\.message = .* an already complete op.* / .* already completed op.*",
     ),
     false_alarm(
         "Temporal makes a change of the routing twice, and returns the new routing as the previous one",

@@ -6,7 +6,8 @@ ALL = [
     Known(
         Sort.LISTED,
         "Nexus operation whose task queue has no worker",
-        r"(closed )?run\.pending_nexus_operations\S*\.last_attempt_failure\.message = (upstream timeout|request timed out) / .*",
+        r"(closed )?run\.pending_nexus_operations\S*\.last_attempt_failure\.message"
+        r" = (upstream timeout|request timed out) / .*",
         ends=True,
     ),
 ]

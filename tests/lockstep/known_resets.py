@@ -107,7 +107,8 @@ ALL = [
     ),
     listed(
         "Events that a reset applies again",
-        r"WORKFLOW_EXECUTION_SIGNALED\.external_workflow_execution\.\w+ = - / .*|NEXUS_OPERATION_\w+\.links\S+ = - / .*",
+        r"WORKFLOW_EXECUTION_SIGNALED\.external_workflow_execution\.\w+ = - / .*"
+        r"|NEXUS_OPERATION_\w+\.links\S+ = - / .*",
         is_from_reset,
     ),
     listed(

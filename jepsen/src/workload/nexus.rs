@@ -24,13 +24,13 @@ use tonic::Code;
 pub(super) const ENDPOINT: &str = "shipping";
 /// The operation that its caller cancels.
 pub(super) const CANCELED: &str = "wait";
-/// A caller stays open after most operations, so that a second end would show.
+/// A caller stays open after its operations, so that a second end would show.
 const SCRIPTS: &[&str] = &[
-    "o:answer o:quick o:refuse",
-    "o:quick o:answer o:answer",
+    "o:answer o:quick t1500 o:refuse",
+    "o:quick t1500 o:answer",
     "o:wait o:answer",
-    "o:finish o:answer",
-    "o:fail o:refuse o:answer",
+    "o:finish o:quick t1500",
+    "o:fail o:refuse t1500",
 ];
 /// The mean time between callers.
 const CALLER_EVERY: Duration = Duration::from_secs(4);
@@ -157,9 +157,9 @@ async fn perform(caller: &Caller, task: wire::PollNexusTaskQueueResponse) {
     if caller.happens(habits.dies) {
         return;
     }
-    // A workflow may end the operation meanwhile.
-    if caller.happens(habits.slow.max(0.3)) {
-        sleep(caller.random_duration(Duration::from_secs(1))).await;
+    // A workflow may end the operation meanwhile, or the leader may change.
+    if caller.happens(habits.slow.max(0.6)) {
+        sleep(caller.random_duration(Duration::from_millis(700))).await;
     }
     let Some((variant, answer)) = handled else {
         return fail(caller, task.task_token).await;

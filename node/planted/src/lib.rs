@@ -129,8 +129,6 @@ bugs! {
         "A batch job counts operations that it does not apply.";
     EndedOperationStays "ended_operation_stays" "node/engine"
         "A Nexus operation that has ended still takes the answer to its call.";
-    NexusAnswerBeforeCommit "nexus_answer_before_commit" "node"
-        "A worker's answer to a Nexus task is acknowledged when it is proposed.";
 }
 
 impl Bug {

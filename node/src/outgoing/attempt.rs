@@ -15,7 +15,6 @@ use steadfast_engine::time::Span;
 use steadfast_engine::{Fault, Mutation, Refusal, Reply, Tables, Timestamp};
 use steadfast_nexus::failure::{call_error, handler_error};
 use steadfast_nexus::link;
-use steadfast_planted::{Bug, planted};
 use steadfast_proto::temporal::nexus::v1::Request;
 use steadfast_proto::temporal::nexus::v1::request::{Capabilities, Variant};
 use tokio::time::{Instant, sleep};
@@ -137,10 +136,7 @@ impl Attempt<'_> {
             return dropped.ok().map(drop);
         };
         let attempt = call.attempt;
-        let (outcome, mut receipt) = self.call(*call, queue, (limit, deadline)).await?;
-        if let Some(receipt) = receipt.take_if(|_| planted(Bug::NexusAnswerBeforeCommit)) {
-            receipt.send(()).ok();
-        }
+        let (outcome, receipt) = self.call(*call, queue, (limit, deadline)).await?;
         self.count(&outcome);
         let ready = self.ready.clone();
         let record = Mutation::RecordCallOutcome {

@@ -147,6 +147,13 @@ impl Scene {
         } else if rpc.is("PollWorkflowTask") {
             self.send("SignalWorkflowExecution").await?;
             self.complete(Completion::default()).await?;
+        } else if rpc.is("NexusTask") {
+            self.schedule_operation().await?;
+            if rpc.is("Respond") {
+                let task: wire::PollNexusTaskQueueResponse =
+                    self.call("PollNexusTaskQueue", ()).await?;
+                self.names.task_token = task.task_token;
+            }
         } else if rpc.is("QueryTask") {
             self.complete(Completion::default()).await?;
             let mut client = self.clone();
@@ -157,6 +164,21 @@ impl Scene {
             self.names.task_token = self.workflow_task.clone();
         }
         Ok(())
+    }
+
+    /// Lets the workflow call an operation whose task goes to the scene's queue.
+    async fn schedule_operation(&mut self) -> Result<(), Stop> {
+        let created: CreateNexusEndpointResponse = self.call("CreateNexusEndpoint", ()).await?;
+        let spec = created.endpoint.and_then(|endpoint| endpoint.spec);
+        let attributes = command::ScheduleNexusOperationCommandAttributes {
+            endpoint: spec.unwrap_or_default().name,
+            service: "service".to_owned(),
+            operation: "operation".to_owned(),
+            ..Default::default()
+        };
+        let attributes = Attributes::ScheduleNexusOperationCommandAttributes(attributes);
+        let commands = vec![command(CommandType::ScheduleNexusOperation, attributes)];
+        self.complete_and_hold(commands, Vec::new()).await.map(drop)
     }
 
     async fn create_namespace(&mut self) -> Result<(), Stop> {

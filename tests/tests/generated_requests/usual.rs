@@ -60,6 +60,14 @@ const RULES: &[(Usual, &str)] = &[
          StartChildWorkflowExecutionCommandAttributes.workflow_id fairness_key binary_checksum \
          NewWorkflowExecutionInfo.workflow_id sticky_task_queue unset_fairness_weight_overrides",
     ),
+    (
+        Usual::Unset,
+        "RespondNexusTaskFailedRequest.failure Failure.details",
+    ),
+    (
+        Usual::Required,
+        "RespondNexusTaskFailedRequest.error RespondNexusTaskCompletedRequest.response",
+    ),
     (Usual::Namespace, "namespace"),
     (Usual::RunId, "run_id"),
     (Usual::TaskToken, "task_token"),

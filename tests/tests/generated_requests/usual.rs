@@ -62,7 +62,8 @@ const RULES: &[(Usual, &str)] = &[
     ),
     (
         Usual::Unset,
-        "RespondNexusTaskFailedRequest.failure Failure.details",
+        "RespondNexusTaskFailedRequest.failure Failure.details \
+         PollNexusTaskQueueRequest.worker_version_capabilities",
     ),
     (
         Usual::Required,

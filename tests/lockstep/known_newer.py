@@ -25,6 +25,12 @@ ALL = [
         ends=True,
     ),
     newer("a declined version has its revision", r"\w+\.declined_target_version_upgrade\.revision_number = - / \d+"),
+    newer(
+        "the retry of an activity waits while its workflow is paused",
+        r"act_poll: OK / no answer = .*",
+        lambda scene, difference: scene.left.run(difference.name).is_paused,
+        ends=True,
+    ),
     newer("an eager activity task has its retry policy", r"complete\.activity_tasks\.retry_policy\S* = - / .*"),
     newer(
         "a standalone activity shows more fields",

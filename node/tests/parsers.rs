@@ -3,6 +3,8 @@
 
 #![cfg(test)]
 
+#[path = "parsers/nexus_rules.rs"]
+mod nexus_rules;
 #[path = "parsers/targets.rs"]
 pub mod targets;
 

@@ -4,15 +4,21 @@ use super::call::Call;
 use super::status::{convert_fault, convert_refusal, convert_unavailable, invalid};
 use super::token::{self, ActivityToken};
 use super::{Api, RequiredState, validate};
+use crate::outgoing::{self, BLOCKED_REASON};
 use crate::shard::{Class, View};
 use steadfast_engine::id::NamespaceNumber;
 use steadfast_engine::limits::Scope;
+use steadfast_engine::outgoing::CallKind;
 use steadfast_engine::read::namespace::setting_in;
 use steadfast_engine::read::nexus_execution::{self as read, StoredNexusRun};
 use steadfast_engine::rules::Rule;
 use steadfast_engine::tables::{NexusOutcome, NexusRun};
 use steadfast_engine::{Fault, Mutation, Reply, Tables};
-use steadfast_proto::temporal::enums::v1::NexusOperationWaitStage as Stage;
+use steadfast_proto::temporal::enums::v1::{
+    NexusOperationCancellationState as CancelState, NexusOperationWaitStage as Stage,
+    PendingNexusOperationState as State,
+};
+use steadfast_proto::temporal::nexus::v1::NexusOperationExecutionInfo;
 use steadfast_proto::temporal::workflowservice::v1 as wire;
 use tokio::time::Instant;
 use tonic::{Request, Status};
@@ -107,6 +113,8 @@ pub(crate) async fn describe_nexus_operation_execution(
         return Ok(wire::DescribeNexusOperationExecutionResponse::default());
     };
     let operation = read::operation(&view, &run).map_err(to_status)?;
+    let mut info = read::execution_info(&run, &operation, api.shard.known_time());
+    show_blocked(api, run.run.namespace, &mut info);
     let input = match request.include_input {
         true => read::input(&view, &run.run).map_err(to_status)?,
         false => None,
@@ -114,11 +122,7 @@ pub(crate) async fn describe_nexus_operation_execution(
     let outcome = run.outcome.clone().filter(|_| request.include_outcome);
     Ok(wire::DescribeNexusOperationExecutionResponse {
         run_id: run.run_id.clone(),
-        info: Some(read::execution_info(
-            &run,
-            &operation,
-            api.shard.known_time(),
-        )),
+        info: Some(info),
         input,
         long_poll_token: token::activity(&token_of(&run)),
         completion_callbacks: Vec::new(),
@@ -127,6 +131,23 @@ pub(crate) async fn describe_nexus_operation_execution(
             NexusOutcome::Failure(failure) => Outcome::Failure(failure.0),
         }),
     })
+}
+
+/// Shows a scheduled call as blocked if its circuit breaker is open.
+fn show_blocked(api: &Api, caller: NamespaceNumber, info: &mut NexusOperationExecutionInfo) {
+    let (endpoint, is_open) = (info.endpoint.clone(), info.close_time.is_none());
+    let is_blocked = |kind| is_open && outgoing::is_blocked(&api.shard, caller, kind, &endpoint);
+    if info.state() == State::Scheduled && is_blocked(CallKind::StartOperation) {
+        info.set_state(State::Blocked);
+        BLOCKED_REASON.clone_into(&mut info.blocked_reason);
+    }
+    if let Some(cancel) = &mut info.cancellation_info
+        && cancel.state() == CancelState::Scheduled
+        && is_blocked(CallKind::CancelOperation)
+    {
+        cancel.set_state(CancelState::Blocked);
+        BLOCKED_REASON.clone_into(&mut cancel.blocked_reason);
+    }
 }
 
 /// Waits for a stage. Near the caller's deadline the answer is empty, and the caller asks again.

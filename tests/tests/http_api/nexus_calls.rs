@@ -177,6 +177,16 @@ async fn calls_go_only_to_allowed_addresses_and_users_text_stays_text() {
     while let Ok((target, _)) = seen.try_recv() {
         assert!(target.starts_with("/base/"), "{target}");
     }
+
+    let count = wire::CountNexusOperationExecutionsRequest {
+        namespace: "default".to_owned(),
+        query: "Endpoint = 'far' GROUP BY ExecutionStatus".to_owned(),
+    };
+    let mut service = caller.service.clone();
+    let counted = service.count_nexus_operation_executions(count).await;
+    let groups = counted.unwrap().into_inner().groups;
+    let counts: Vec<_> = groups.iter().map(|group| group.count).collect();
+    assert_eq!(counts, [1, 1, 3], "running, completed, failed");
 }
 
 /// The node plays both clusters: its endpoint and its callbacks lead to its own HTTP port.

@@ -60,6 +60,8 @@ impl HttpOutbound {
                 let mut kind = CallKind::CancelOperation;
                 if let Some(Variant::StartOperation(start)) = &mut request.variant {
                     start.callback = own_callback_url(tables, &caller)?;
+                    // A Temporal server that does not know the source would call itself back.
+                    start.callback_header.remove("source");
                     kind = CallKind::StartOperation;
                 }
                 Ok(Box::pin(async move {

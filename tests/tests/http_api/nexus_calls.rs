@@ -204,6 +204,7 @@ async fn an_operation_starts_is_canceled_and_ends_once_over_http() {
         .unwrap();
     let start = start_of(task.get_ref()).clone();
     assert_eq!(start.payload, Some(payload(&json!("in"))));
+    assert!(!start.callback_header.contains_key("source"));
     assert!(start.links[0].url.contains("/nexus-operations/long/"));
     let mut workflow = secured::start("default", "handler");
     let variant = Some(callback::Variant::Nexus(callback::Nexus {

@@ -13,6 +13,7 @@ from contextlib import suppress
 from datetime import timedelta
 
 import markup
+import rollout
 import shop
 from google.protobuf.duration_pb2 import Duration
 from markup import Marked, marked
@@ -156,9 +157,23 @@ async def fill_shop(client: Client) -> None:
     await has_worker(client)
 
 
+async def fill_rollout(client: Client) -> None:
+    """Leaves `return-7` pinned to a version without a worker, and `return-8` in a Nexus operation."""
+    await rollout.create_endpoint(client)
+    await rollout.make_current(client, "returns", "7")
+    async with rollout.worker(client, "returns", "7"):
+        pinned = await client.start_workflow(rollout.Return.run, "", id="return-7", task_queue="returns")
+        await has_event(client, "return-7", EventType.EVENT_TYPE_WORKFLOW_TASK_COMPLETED)
+    await rollout.make_current(client, "returns", "8")
+    await pinned.signal("parcel-arrived")
+    await client.start_workflow(rollout.Return.run, "cards", id="return-8", task_queue="returns")
+    await has_event(client, "return-8", EventType.EVENT_TYPE_NEXUS_OPERATION_SCHEDULED)
+
+
 async def fill_markup(client: Client) -> None:
     await add_search_attribute(client)
     queue = marked("queue")
+    await rollout.make_current(client, "returns", marked("build-id"))
     for way in ("completes", "fails", "retries", "sleeps", "breaks", "parent", "terminated", "batched", "unpolled"):
         await client.start_workflow(
             Marked.run,
@@ -218,8 +233,9 @@ async def main(address: str) -> None:
         build_id=marked("build-id"),
         workflow_runner=UnsandboxedWorkflowRunner(),
     )
-    async with shop_worker, markup_worker:
-        await asyncio.wait_for(asyncio.gather(fill_shop(shop_client), fill_markup(markup_client)), LIMIT_SECONDS)
+    async with shop_worker, markup_worker, rollout.worker(shop_client, "returns", "8"):
+        fills = asyncio.gather(fill_shop(shop_client), fill_rollout(shop_client), fill_markup(markup_client))
+        await asyncio.wait_for(fills, LIMIT_SECONDS)
         print("ready", flush=True)
         await asyncio.Event().wait()
 

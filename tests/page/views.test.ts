@@ -154,6 +154,8 @@ const SENTENCES: [id: string, sentence: RegExp][] = [
   ['order-1001', /completed/i],
   ['order-1002', /failed.*the card was declined/is],
   ['cart-71', /terminated.*the sale has ended/is],
+  ['return-7', /pinned to version 7 of returns, which no worker polls/],
+  ['return-8', /operation refund of the endpoint payments/],
 ];
 
 test('one sentence says why a workflow waits, also without scripts', () =>
@@ -204,6 +206,18 @@ test('links lead to children, parents and earlier runs', () =>
     await open(page, workflow('subscription-grace'));
     await page.getByRole('link', { name: /previous/i }).first().click();
     await shows(page, '#summary', /continued/i);
+  }));
+
+test('a pinned workflow leads to its version, and an operation to its endpoint', () =>
+  visit(async (page) => {
+    await open(page, workflow('return-7'));
+    await page.getByRole('link', { name: 'version 7 of returns' }).click();
+    await shows(page, '#summary', /New workflows go to version 8/);
+    await shows(page, '#versions', /7\s+Draining/);
+    await shows(page, '#queues', /version 7.*returns\s+workflow\s+1/s);
+    await open(page, workflow('return-8'));
+    await page.locator('#operations').getByRole('link', { name: 'payments' }).click();
+    await shows(page, 'main tbody', /queue payments in the namespace default/);
   }));
 
 test('a long history opens by pages, which together have each event once', () =>

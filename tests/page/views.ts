@@ -16,7 +16,7 @@ export function schedule(id: string, namespace = 'default'): string {
   return address('/ui/schedule', { namespace, id });
 }
 
-const LISTS = ['task-queues', 'workflows', 'start', 'schedules', 'batch-jobs', 'workers'];
+const LISTS = ['task-queues', 'workflows', 'start', 'schedules', 'batch-jobs', 'workers', 'deployments', 'nexus-endpoints'];
 const ACTIONS = ['signal', 'query', 'cancel', 'terminate', 'reset'];
 
 /** Each kind of view with the shop's data, by the name of its picture. */
@@ -31,6 +31,8 @@ export const SHOP_VIEWS: Record<string, string> = {
   parent: workflow('wholesale-9'),
   chain: workflow('subscription-grace'),
   schedule: schedule('nightly-sales-report'),
+  deployment: address('/ui/deployment', { name: 'returns' }),
+  operation: workflow('return-8'),
 };
 
 const markedWorkflow = (way: string, action = '') => workflow(marked(way), action, 'markup');
@@ -45,6 +47,9 @@ export const MARKED_VIEWS: [path: string, fields: string[]][] = [
   [markedList('schedules'), ['schedule-id', 'note']],
   [markedList('batch-jobs'), ['job-id', 'job-reason']],
   [markedList('workers'), ['identity', 'queue']],
+  [markedList('deployments'), ['build-id']],
+  [address('/ui/deployment', { namespace: 'markup', name: 'returns' }), ['build-id', 'identity']],
+  [markedList('nexus-endpoints'), ['endpoint']],
   [schedule(marked('schedule-id'), 'markup'), ['schedule-id', 'note', 'workflow-type']],
   [markedWorkflow('completes'), ['input', 'result', 'memo-key', 'memo-value', 'search-attribute', 'summary']],
   [markedWorkflow('fails'), ['workflow-failure', 'failure', 'failure-type', 'cause', 'activity-input']],

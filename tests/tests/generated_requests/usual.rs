@@ -88,6 +88,11 @@ const RULES: &[(Usual, &str)] = &[
         "workflow_task_finish_event_id workflow_task_id",
     ),
     (Usual::Number(5), "scheduled_event_id"),
+    // No worker handles a standalone operation, so a poll for its end waits this long.
+    (
+        Usual::Number(8),
+        "StartNexusOperationExecutionRequest.schedule_to_close_timeout",
+    ),
     (Usual::Number(TIME + DURATION), "end_time latest_time"),
     (Usual::Number(TIME), "start_time"),
     (Usual::Text("encoding"), "MetadataEntry.key"),

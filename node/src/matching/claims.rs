@@ -76,6 +76,13 @@ impl Matching {
         asks
     }
 
+    /// Returns the versions whose polls wait on a queue. `None` stands for unversioned workers.
+    pub(crate) fn waiting_versions(&self, queue: &QueueKey) -> Vec<Option<VersionId>> {
+        let versions = self.lock().lines.get(queue).map(|line| line.versions());
+        let versions = versions.into_iter().flatten();
+        versions.map(|(version, _)| version).collect()
+    }
+
     /// Begins a scan of each list that has waiting polls and may hold tasks. The list with the oldest
     /// poll is first, so the versions take turns under a rate limit.
     pub(crate) fn begin_backlog_scans(&self, queue: &QueueKey) -> Vec<BacklogScan> {

@@ -162,8 +162,11 @@ impl Core {
             return Ok(true);
         }
         for queue in office.matching.waiting().1 {
-            if queue::backlog(&view, &queue, 1)?.count > 0 {
-                return Ok(true);
+            // A task for a version without a poll waits for the clock, like any task without a worker.
+            for version in office.matching.waiting_versions(&queue) {
+                if queue::list_backlog(&view, queue.list(version.as_ref()), 1)?.count > 0 {
+                    return Ok(true);
+                }
             }
         }
         Ok(false)

@@ -16,17 +16,13 @@ impl Execution<'_, '_> {
         self.run.has_no_versioning() || !self.set.follows(Rule::WorkerDeployments)
     }
 
-    /// Shows the override or the inherited pin of a new run in the lists, and to drainage.
+    /// Shows the override or the inherited version of a new run in the lists, and to drainage.
     pub(super) fn begin_versioning(&mut self) -> Result<(), Fault> {
         if self.ignores_versions() {
             return Ok(());
         }
-        let behavior = self.run.behavior();
-        deployment::set_pinned(self.set, &self.run.run, None, behavior.pin());
-        if behavior.pin().is_some() || self.run.added.versioning_override.is_some() {
-            self.write_version_attributes(None)?;
-        }
-        Ok(())
+        deployment::set_pinned(self.set, &self.run.run, None, self.run.behavior().pin());
+        self.write_version_attributes(None)
     }
 
     /// Lets the version of a closing run drain.

@@ -34,7 +34,7 @@ pub(crate) fn fill(run: &Run, info: &mut WorkflowExecutionInfo) {
         shown.revision_number = versioning.revision;
         info.versioning_info = Some(shown);
     }
-    info.worker_deployment_name = versioning.deployment_name;
+    info.worker_deployment_name = run.deployment_name();
 }
 
 #[expect(deprecated, reason = "older clients read the old form")]

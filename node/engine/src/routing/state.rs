@@ -150,6 +150,15 @@ impl Run {
         }
     }
 
+    /// Returns the deployment of the run's version, or the one that its unversioned worker names.
+    pub(crate) fn deployment_name(&self) -> String {
+        let reported = self.added.versioning.as_ref();
+        match self.behavior().version() {
+            Some(version) => version.deployment.clone(),
+            None => reported.map_or_else(String::new, |it| it.deployment_name.clone()),
+        }
+    }
+
     pub(crate) fn versioning_mut(&mut self) -> &mut RunVersioning {
         self.added.versioning.get_or_insert_default()
     }

@@ -25,11 +25,6 @@ impl Execution<'_, '_> {
         used: Option<&VersionId>,
     ) -> Result<(), Fault> {
         let behavior = self.run.behavior();
-        let reported = self.run.added.versioning.as_ref();
-        let deployment = match behavior.version() {
-            Some(version) => &version.deployment,
-            None => reported.map_or("", |reported| &reported.deployment_name),
-        };
         let version = behavior.version().map(VersionId::to_string);
         let behavior_name = match behavior {
             Behavior::Unversioned => "",
@@ -37,7 +32,7 @@ impl Execution<'_, '_> {
             Behavior::Pinned(_) => "Pinned",
         };
         let values = [
-            (DEPLOYMENT, keyword(deployment)),
+            (DEPLOYMENT, keyword(&self.run.deployment_name())),
             (VERSION, keyword(&version.unwrap_or_default())),
             (BEHAVIOR, keyword(behavior_name)),
             (BUILD_IDS, keyword_list(&self.builds_with(&behavior))),

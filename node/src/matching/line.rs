@@ -51,7 +51,8 @@ pub(super) struct Line {
     pub(super) rates: Rates,
     limiter: Option<Limiter>,
     last_poll: Option<Instant>,
-    pollers: BTreeMap<String, (Instant, Timestamp, WorkerVersion)>,
+    /// By identity and version: one process can run workers of several versions.
+    pollers: BTreeMap<(String, Option<VersionId>), (Instant, Timestamp, WorkerVersion)>,
 }
 
 impl Line {
@@ -59,8 +60,8 @@ impl Line {
     pub(super) fn see(&mut self, identity: &str, worker: &WorkerVersion, seen: Timestamp) {
         let now = Instant::now();
         self.last_poll = Some(now);
-        self.pollers
-            .insert(identity.to_owned(), (now, seen, worker.clone()));
+        let key = (identity.to_owned(), VersionId::of_worker(worker));
+        self.pollers.insert(key, (now, seen, worker.clone()));
         if self.pollers.len() > POLLERS_MAX
             && let Some((oldest, _)) = self.pollers.iter().min_by_key(|(_, (at, ..))| *at)
         {
@@ -107,7 +108,7 @@ impl Line {
 
     /// Removes a worker from the list of pollers.
     pub(super) fn forget(&mut self, identity: &str) {
-        self.pollers.remove(identity);
+        self.pollers.retain(|(own, _), _| own != identity);
     }
 
     /// Returns the versions of the waiting polls, that of the oldest poll first, each with the number
@@ -168,7 +169,7 @@ impl Line {
     pub(super) fn poll_ages(&self) -> Vec<(Duration, &str)> {
         let now = Instant::now();
         let waiting: BTreeSet<&str> = self.waiting.iter().map(|it| &*it.identity).collect();
-        let ages = self.pollers.iter().map(|(identity, (at, ..))| {
+        let ages = self.pollers.iter().map(|((identity, _), (at, ..))| {
             let waits = waiting.contains(identity.as_str());
             let age = if waits { Duration::ZERO } else { now - *at };
             (age, identity.as_str())
@@ -181,7 +182,7 @@ impl Line {
             .pollers
             .iter()
             .filter(|(_, (at, ..))| at.elapsed() < POLLER_RETENTION);
-        seen.map(|(identity, (_, last_access, worker))| SeenPoller {
+        seen.map(|((identity, _), (_, last_access, worker))| SeenPoller {
             identity: identity.clone(),
             last_access: *last_access,
             worker: worker.clone(),

@@ -7,6 +7,8 @@
 mod callbacks;
 #[path = "operations/config_file.rs"]
 mod config_file;
+#[path = "operations/deployments.rs"]
+mod deployments;
 #[path = "operations/overview.rs"]
 mod overview;
 #[path = "operations/task_queues.rs"]

@@ -62,6 +62,9 @@ impl Scene {
 
     /// Creates what the fields of an RPC's request name.
     pub(crate) async fn create_for(&mut self, rpc: &Rpc) -> Result<(), Stop> {
+        if rpc.is("WorkerDeployment") {
+            return self.create_deployment_for(rpc).await;
+        }
         match self.random.random_range(0..8) {
             0 => self.names.id += edge::ODD,
             // Temporal keeps a part of the limit for a prefix of schedules.
@@ -179,6 +182,19 @@ impl Scene {
         let attributes = Attributes::ScheduleNexusOperationCommandAttributes(attributes);
         let commands = vec![command(CommandType::ScheduleNexusOperation, attributes)];
         self.complete_and_hold(commands, Vec::new()).await.map(drop)
+    }
+
+    /// Each deployment has its own namespace, which can hold only 100 of them.
+    async fn create_deployment_for(&mut self, rpc: &Rpc) -> Result<(), Stop> {
+        self.names.namespace = self.names.id.clone();
+        self.send("RegisterNamespace").await?;
+        if rpc.name() != "CreateWorkerDeployment" {
+            self.send("CreateWorkerDeployment").await?;
+        }
+        if rpc.is("Version List") && !rpc.is("Create") {
+            self.send("CreateWorkerDeploymentVersion").await?;
+        }
+        Ok(())
     }
 
     async fn create_namespace(&mut self) -> Result<(), Stop> {

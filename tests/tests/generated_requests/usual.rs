@@ -69,6 +69,22 @@ const RULES: &[(Usual, &str)] = &[
         Usual::Required,
         "RespondNexusTaskFailedRequest.error RespondNexusTaskCompletedRequest.response",
     ),
+    (
+        Usual::Unset,
+        "DescribeWorkerDeploymentVersionRequest.version DeleteWorkerDeploymentVersionRequest.version \
+         SetWorkerDeploymentCurrentVersionRequest.version SetWorkerDeploymentRampingVersionRequest.version \
+         UpdateWorkerDeploymentVersionMetadataRequest.version CreateWorkerDeploymentVersionRequest.compute_config",
+    ),
+    (
+        Usual::Required,
+        "deployment_version upsert_entries scaling_group provider",
+    ),
+    (
+        Usual::Live,
+        "WorkerDeploymentVersion.build_id SetWorkerDeploymentCurrentVersionRequest.build_id \
+         SetWorkerDeploymentRampingVersionRequest.build_id ComputeConfigScalingGroupsEntry.key",
+    ),
+    (Usual::Unset, "ComputeConfigScalingGroupUpdate.update_mask"),
     (Usual::Namespace, "namespace"),
     (Usual::RunId, "run_id"),
     (Usual::TaskToken, "task_token"),

@@ -30,12 +30,15 @@ pub(crate) fn payloads(text: &str) -> Option<Payloads> {
 impl Walk {
     pub(crate) fn add_details(&mut self, mutation: &mut Mutation) {
         self.add_callbacks(mutation);
+        self.add_versions(mutation);
         match mutation {
             Mutation::StartWorkflowExecution(request) => self.add_to_start(request),
             Mutation::RespondWorkflowTaskCompleted { token, request } => {
                 self.add_to_completion(token, request);
             }
-            Mutation::ClaimTask(poller) if self.chance(20) => poller.worker.build_id = "1".into(),
+            Mutation::ClaimTask(poller) if !poller.worker.use_versioning && self.chance(20) => {
+                poller.worker.build_id = "1".into()
+            }
             Mutation::RecordActivityTaskHeartbeat { request, .. } if self.chance(50) => {
                 request.details = payloads("1");
             }

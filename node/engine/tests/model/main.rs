@@ -30,6 +30,7 @@ mod schedules;
 mod settings;
 mod stored;
 mod tagged_fields;
+mod versions;
 mod walk;
 mod walk_updates;
 

@@ -267,6 +267,7 @@ impl Walk {
         if let Some(queue) = queue.or(first) {
             poller.queue = queue;
         }
+        self.add_version(&mut poller);
         poller
     }
 

@@ -29,4 +29,5 @@ mod starts;
 mod storable;
 mod story;
 mod tasks;
+mod versions;
 mod world;

@@ -356,7 +356,7 @@ impl Api {
 #[expect(deprecated, reason = "the field that shows a build id")]
 fn poller_info(poller: SeenPoller) -> PollerInfo {
     let version = poller.worker;
-    let has_options = !version.deployment_name.is_empty();
+    let has_options = poller.has_deployment_options;
     let has_capabilities = !(version.build_id.is_empty() || has_options && version.use_versioning);
     let mode = match version.use_versioning {
         true => WorkerVersioningMode::Versioned,

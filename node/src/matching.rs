@@ -59,6 +59,7 @@ pub(crate) struct SeenPoller {
     /// The time of the last poll.
     pub(crate) last_access: Timestamp,
     pub(crate) worker: WorkerVersion,
+    pub(crate) has_deployment_options: bool,
 }
 
 /// The rates of a queue as DescribeTaskQueue shows them.
@@ -139,7 +140,7 @@ impl Matching {
         }
         line.limit_rate(limit);
         line.is_sticky = poll.sticky;
-        line.see(&poll.identity, &poll.worker, seen);
+        line.see(poll, seen);
         let (answer, answered) = oneshot::channel();
         let waiter = Waiter {
             poll: poll.id,

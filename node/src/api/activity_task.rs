@@ -62,6 +62,7 @@ pub(crate) async fn poll_activity_task_queue(
         sticky: false,
         identity: request.identity,
         worker,
+        has_deployment_options: request.deployment_options.is_some(),
         tasks_per_second: request
             .task_queue_metadata
             .and_then(|metadata| metadata.max_tasks_per_second),

@@ -51,6 +51,7 @@ pub(crate) async fn poll_nexus_task_queue(
         sticky: false,
         identity: request.identity,
         worker,
+        has_deployment_options: request.deployment_options.is_some(),
         tasks_per_second: None,
     };
     for heartbeat in request.worker_heartbeat {

@@ -60,6 +60,7 @@ pub(crate) async fn poll_workflow_task_queue(
         sticky,
         identity: request.identity,
         worker,
+        has_deployment_options: request.deployment_options.is_some(),
         tasks_per_second: None,
     };
     let (polled, version) = (poll.queue.clone(), poller_version(&poll.worker));

@@ -3,7 +3,7 @@
 use super::limiter::Limiter;
 use super::rates::{Rates, WINDOW};
 use super::{BacklogScan, DirectTask, SeenPoller};
-use crate::shard::Polled;
+use crate::shard::{Poll, Polled};
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::time::Duration;
 use steadfast_engine::Timestamp;
@@ -52,16 +52,22 @@ pub(super) struct Line {
     limiter: Option<Limiter>,
     last_poll: Option<Instant>,
     /// By identity and version: one process can run workers of several versions.
-    pollers: BTreeMap<(String, Option<VersionId>), (Instant, Timestamp, WorkerVersion)>,
+    pollers: BTreeMap<(String, Option<VersionId>), (Instant, SeenPoller)>,
 }
 
 impl Line {
     /// Records a poll and its worker.
-    pub(super) fn see(&mut self, identity: &str, worker: &WorkerVersion, seen: Timestamp) {
+    pub(super) fn see(&mut self, poll: &Poll, last_access: Timestamp) {
         let now = Instant::now();
         self.last_poll = Some(now);
-        let key = (identity.to_owned(), VersionId::of_worker(worker));
-        self.pollers.insert(key, (now, seen, worker.clone()));
+        let key = (poll.identity.clone(), VersionId::of_worker(&poll.worker));
+        let seen = SeenPoller {
+            identity: poll.identity.clone(),
+            last_access,
+            worker: poll.worker.clone(),
+            has_deployment_options: poll.has_deployment_options,
+        };
+        self.pollers.insert(key, (now, seen));
         if self.pollers.len() > POLLERS_MAX
             && let Some((oldest, _)) = self.pollers.iter().min_by_key(|(_, (at, ..))| *at)
         {
@@ -182,12 +188,7 @@ impl Line {
             .pollers
             .iter()
             .filter(|(_, (at, ..))| at.elapsed() < POLLER_RETENTION);
-        seen.map(|((identity, _), (_, last_access, worker))| SeenPoller {
-            identity: identity.clone(),
-            last_access: *last_access,
-            worker: worker.clone(),
-        })
-        .collect()
+        seen.map(|(_, (_, seen))| seen.clone()).collect()
     }
 }
 

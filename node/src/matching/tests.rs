@@ -19,6 +19,7 @@ fn poll(sequence: u64) -> Poll {
         sticky: false,
         identity: format!("worker-{sequence}"),
         worker: WorkerVersion::default(),
+        has_deployment_options: false,
         tasks_per_second: None,
     }
 }

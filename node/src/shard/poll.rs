@@ -21,6 +21,8 @@ pub struct Poll {
     pub sticky: bool,
     pub identity: String,
     pub worker: WorkerVersion,
+    /// Whether the request had deployment options. Lists of pollers show them.
+    pub has_deployment_options: bool,
     /// The worker's limit for the whole queue.
     pub tasks_per_second: Option<f64>,
 }

@@ -206,6 +206,7 @@ impl Client {
             sticky: false,
             identity: "worker".into(),
             worker: WorkerVersion::default(),
+            has_deployment_options: false,
             tasks_per_second: None,
         };
         match leader.poll(poll, Instant::now() + POLL).await {

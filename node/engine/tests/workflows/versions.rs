@@ -194,7 +194,7 @@ impl World {
         self.complete_with(&task.token, completion).unwrap()
     }
 
-    fn newest(&self, id: &str) -> Run {
+    fn newest_run(&self, id: &str) -> Run {
         self.runs()
             .into_iter()
             .rfind(|run| run.run.id == id)
@@ -202,7 +202,7 @@ impl World {
     }
 
     fn versioning_info(&self) -> WorkflowExecutionVersioningInfo {
-        let run = self.newest("main");
+        let run = self.newest_run("main");
         let described = read::describe::workflow_execution(&self.memory, &run, String::new());
         let info = described.unwrap().workflow_execution_info.unwrap();
         info.versioning_info.unwrap_or_default()
@@ -210,7 +210,7 @@ impl World {
 
     /// Returns the JSON of a search attribute of `main`.
     fn attribute(&self, name: &str) -> String {
-        let payload = self.newest("main").search_attributes.remove(name);
+        let payload = self.newest_run("main").search_attributes.remove(name);
         String::from_utf8(payload.map(|it| it.data.to_vec()).unwrap_or_default()).unwrap()
     }
 }

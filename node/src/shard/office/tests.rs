@@ -21,6 +21,7 @@ fn poll(shard: &Shard) -> Poll {
         sticky: false,
         identity: "worker".to_owned(),
         worker: WorkerVersion::default(),
+        has_deployment_options: false,
         tasks_per_second: None,
     }
 }

@@ -54,13 +54,13 @@ fn fail_workflow() -> Vec<Command> {
 impl World {
     /// Lets the back-off of the newest run pass.
     fn await_first_task(&mut self) {
-        while self.newest("main").first_task_pending {
+        while self.newest_run("main").first_task_pending {
             self.fire();
         }
     }
 
     fn last_event(&self) -> Event {
-        let (mut events, _) = self.history(&self.newest("main").run);
+        let (mut events, _) = self.history(&self.newest_run("main").run);
         events.pop().unwrap().attributes.unwrap()
     }
 
@@ -89,7 +89,7 @@ fn a_child_inherits_a_pin_if_that_version_has_its_queue() {
         let mut world = World::after_first_task(completion("1", behavior, child(on, given)));
         world.set_current("2");
         world.settle();
-        let waits_for = world.newest("child").added.queued_for;
+        let waits_for = world.newest_run("child").added.queued_for;
         assert_eq!(waits_for.as_ref().map(|it| &*it.build_id), build);
     }
 }
@@ -98,7 +98,7 @@ fn a_child_inherits_a_pin_if_that_version_has_its_queue() {
 fn a_child_with_an_unknown_version_does_not_start() {
     let mut world = World::after_first_task(completion("1", PINNED, child("q", pinned("3"))));
     world.settle();
-    let (events, _) = world.history(&world.newest("main").run);
+    let (events, _) = world.history(&world.newest_run("main").run);
     let cause = events
         .into_iter()
         .find_map(|event| match event.attributes? {

@@ -73,7 +73,10 @@ fn a_pinned_override_is_accepted_in_the_old_form_the_new_one_and_both() {
         let mut world = World::new().with_versions();
         let start = world.start_with("main", |it| it.versioning_override = Some(given.clone()));
         start.unwrap();
-        assert_eq!(world.newest("main").added.versioning_override, pinned("2"));
+        assert_eq!(
+            world.newest_run("main").added.versioning_override,
+            pinned("2")
+        );
         assert_eq!(
             world.versioning_info().versioning_override.as_ref(),
             Some(&both)
@@ -84,7 +87,7 @@ fn a_pinned_override_is_accepted_in_the_old_form_the_new_one_and_both() {
         );
         world.set_override(Some(given));
         assert_eq!(
-            world.newest("main").next_event_id,
+            world.newest_run("main").next_event_id,
             3,
             "the same override is no change"
         );

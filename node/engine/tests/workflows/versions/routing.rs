@@ -62,7 +62,7 @@ fn a_run_goes_back_to_unversioned_workers() {
         "",
         completion("", VersioningBehavior::Unspecified, Vec::new()),
     );
-    assert_eq!(world.newest("main").added.versioning, None);
+    assert_eq!(world.newest_run("main").added.versioning, None);
     assert_eq!(world.attribute("BuildIds"), r#"["unversioned"]"#);
     assert_eq!(world.attribute("TemporalWorkerDeploymentVersion"), "");
 }
@@ -137,7 +137,7 @@ fn an_activity_on_a_queue_of_other_workers_is_independent() {
         let mut world = World::after_first_task(first);
         assert!(!world.gets_activity("1", "other"));
         assert!(world.gets_activity("", "other"));
-        assert_eq!(world.newest("main").workflow_task, None);
+        assert_eq!(world.newest_run("main").workflow_task, None);
     }
 }
 

@@ -64,14 +64,19 @@ impl QueueRouting {
             members.contains(&version).then_some(version)
         };
         let current = member(&routing.current);
-        if (current.is_some(), routing.current_changed_at)
-            > (self.current.is_some(), self.current_changed_at)
+        // A choice of a version that lacks the queue says nothing about the queue.
+        if current.is_some() == routing.current.is_some()
+            && (current.is_some(), routing.current_changed_at)
+                > (self.current.is_some(), self.current_changed_at)
         {
             self.current = current;
             self.current_changed_at = routing.current_changed_at;
             self.revision = routing.revision;
         }
         let version = member(&routing.ramping);
+        if version.is_some() != routing.ramping.is_some() {
+            return;
+        }
         let to_unversioned = routing.ramping.is_none() && routing.percentage > 0.0;
         let ramp = (version.is_some() || to_unversioned).then_some(Ramp {
             version,

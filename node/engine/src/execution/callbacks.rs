@@ -80,9 +80,10 @@ impl<'tables> Execution<'_, 'tables> {
         if let Some(options) = updated.workflow_update_options.first() {
             return Ok(self.update(&options.update_id)?.is_some());
         }
-        let event_type = EventType::WorkflowExecutionOptionsUpdated;
+        let has = |event_type| self.has_request(&updated.attached_request_id, event_type);
         Ok(updated.attached_completion_callbacks.is_empty()
-            || !self.has_request(&updated.attached_request_id, event_type)?)
+            || !(has(EventType::WorkflowExecutionOptionsUpdated)?
+                || has(EventType::WorkflowExecutionStarted)?))
     }
 
     /// Returns whether a reset has collected more callbacks than one close can schedule.

@@ -21,8 +21,12 @@ impl Execution<'_, '_> {
         if self.ignores_versions() {
             return Ok(());
         }
-        deployment::set_pinned(self.set, &self.run.run, None, self.run.behavior().pin());
-        self.write_version_attributes(None)
+        let behavior = self.run.behavior();
+        deployment::set_pinned(self.set, &self.run.run, None, behavior.pin());
+        if behavior != Behavior::Unversioned {
+            self.write_version_attributes(None)?;
+        }
+        Ok(())
     }
 
     /// Lets the version of a closing run drain.

@@ -32,9 +32,13 @@ impl Handler for UpdateWorkflowExecutionOptions<'_> {
         let before = options(&execution.run);
         let given = request.workflow_execution_options.as_ref();
         let mask = request.update_mask.as_ref();
-        let after = update(&mut execution, given, mask, &request.identity)?;
+        let mut after = update(&mut execution, given, mask, &request.identity)?;
         if after != before {
             execution.finish()?;
+        }
+        // The answer has the override in the caller's form, which may be the only one that it reads.
+        if mask.is_some_and(|mask| mask.paths.iter().any(|path| path == "versioning_override")) {
+            after.versioning_override = given.and_then(|given| given.versioning_override.clone());
         }
         Ok(Reply::WorkflowOptions(Box::new(after)))
     }

@@ -27,11 +27,11 @@ pub(crate) fn fill(run: &Run, info: &mut WorkflowExecutionInfo) {
         version_transition: versioning
             .transition
             .map(|to| transition(to.version.as_ref())),
+        revision_number: versioning.revision,
         continue_as_new_initial_versioning_behavior: versioning.initial_behavior,
         ..WorkflowExecutionVersioningInfo::default()
     };
     if shown != WorkflowExecutionVersioningInfo::default() {
-        shown.revision_number = versioning.revision;
         info.versioning_info = Some(shown);
     }
     info.worker_deployment_name = run.deployment_name();

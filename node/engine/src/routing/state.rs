@@ -132,7 +132,7 @@ impl Run {
                 Behavior::Pinned(version)
             }
             Some(VersionOverride::AutoUpgrade) => {
-                Behavior::AutoUpgrade(self.last_version().cloned())
+                Behavior::AutoUpgrade(self.reported_behavior().version().cloned())
             }
             None => self.reported_behavior(),
         }

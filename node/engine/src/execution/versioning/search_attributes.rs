@@ -65,10 +65,8 @@ impl Execution<'_, '_> {
         builds.retain(|build| build != UNVERSIONED && !build.starts_with(PINNED_PREFIX));
         match behavior {
             Behavior::Pinned(version) => builds.insert(0, format!("{PINNED_PREFIX}{version}")),
-            Behavior::Unversioned if self.run.last_completed_started_event_id > 0 => {
-                builds.insert(0, UNVERSIONED.to_owned());
-            }
-            Behavior::Unversioned | Behavior::AutoUpgrade(_) => {}
+            Behavior::Unversioned => builds.insert(0, UNVERSIONED.to_owned()),
+            Behavior::AutoUpgrade(_) => {}
         }
         builds
     }

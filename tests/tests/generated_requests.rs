@@ -41,12 +41,9 @@ const CASES_AT_ONCE: usize = 6;
 /// A run ends after this many faults. Later ones mostly follow from the first.
 const FAULTS_MAX: usize = 12;
 /// These RPCs refuse every request.
-const ALWAYS_REFUSED: [&str; 4] = [
-    "AddOrUpdateRemoteCluster",
-    "RemoveRemoteCluster",
-    "PauseWorkflowExecution",
-    "UnpauseWorkflowExecution",
-];
+const ALWAYS_REFUSED: [&str; 2] = ["AddOrUpdateRemoteCluster", "RemoveRemoteCluster"];
+/// Engine version 2 answers these as Temporal does where pauses are switched off.
+const PAUSES: [&str; 2] = ["PauseWorkflowExecution", "UnpauseWorkflowExecution"];
 
 #[tokio::test]
 async fn no_request_harms_the_newest_engine_version() {
@@ -129,6 +126,7 @@ async fn run(seed: u64, engine_version: Option<u32>) {
     nodes.assert_sound().await;
 
     tallies.retain(|_, tally| engine_version.is_none() || !tally.needs_newer_engine());
+    tallies.retain(|rpc, _| engine_version.is_none() || !PAUSES.contains(rpc));
     tallies.retain(|rpc, tally| !ALWAYS_REFUSED.contains(rpc) && !tally.is_mostly_valid());
     assert!(
         tallies.is_empty(),

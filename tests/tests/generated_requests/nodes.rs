@@ -11,6 +11,15 @@ use steadfast_tests::cluster::Cluster;
 use steadfast_tests::{Error, wait_for};
 use tonic::transport::Channel;
 
+/// The keys of the dynamic configuration that are set to true.
+const SWITCHES: [&str; 5] = [
+    "activity.enableCallbacks",
+    "frontend.WorkflowPauseEnabled",
+    "history.enableUpdateCallbacks",
+    "nexusoperation.enableStandalone",
+    "system.enableActivityEagerExecution",
+];
+
 /// A node ends when it asks for more memory. The cap also counts what the allocator only reserves.
 const MEMORY_BYTES_MAX: u64 = 3_000_000_000;
 
@@ -33,16 +42,12 @@ impl Nodes {
             let mut leader = nodes.cluster.admin(nodes.cluster.leader().await?).await?;
             let version = admin::RaiseEngineVersionRequest::default();
             leader.raise_engine_version(version).await.map_err(again)?;
-            let operations = admin::SetConfigRequest {
-                key: "nexusoperation.enableStandalone".to_owned(),
-                value: Some("true".to_owned()),
-            };
-            leader.set_config(operations).await.map_err(again)?;
-            let eager = admin::SetConfigRequest {
-                key: "system.enableActivityEagerExecution".to_owned(),
-                value: Some("true".to_owned()),
-            };
-            leader.set_config(eager).await.map_err(again)
+            for key in SWITCHES {
+                let (key, value) = (key.to_owned(), Some("true".to_owned()));
+                let request = admin::SetConfigRequest { key, value };
+                leader.set_config(request).await.map_err(again)?;
+            }
+            Ok(())
         });
         configured.await.unwrap();
         nodes

@@ -147,6 +147,8 @@ impl Scene {
                 .await?;
         } else if rpc.is("UnpauseActivity") {
             self.send("PauseActivityExecution").await?;
+        } else if rpc.is("UnpauseWorkflow") {
+            unless_refused(self.send("PauseWorkflowExecution").await)?;
         } else if rpc.is("PollWorkflowTask") {
             self.send("SignalWorkflowExecution").await?;
             self.complete(Completion::default()).await?;

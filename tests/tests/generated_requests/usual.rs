@@ -41,6 +41,7 @@ const RULES: &[(Usual, &str)] = &[
          request_cancel_nexus_operation_command_attributes cancel_activities_operation \
          terminate_activities_operation delete_activities_operation",
     ),
+    (Usual::Text("temporal://system"), "Nexus.url"),
     (
         Usual::Required,
         "EndpointSpec.target DeleteNexusEndpointRequest.version \

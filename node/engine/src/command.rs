@@ -223,12 +223,9 @@ pub(crate) fn apply_command(
         user_metadata: command.user_metadata,
         event_group_markers: command.event_group_markers,
     };
-    let Some(attributes) = command
-        .attributes
-        .filter(|attributes| type_of(attributes) == command.command_type)
-    else {
-        return Err(missing_attributes(command.command_type));
-    };
+    let kind = command.command_type;
+    let attributes = command.attributes.filter(|given| type_of(given) == kind);
+    let attributes = attributes.ok_or_else(|| missing_attributes(kind))?;
     match attributes {
         Attributes::ScheduleActivityTaskCommandAttributes(attributes) => {
             schedule_activity_task::apply(execution, completion, attributes, head)
@@ -281,7 +278,7 @@ pub(crate) fn apply_command(
         | Attributes::RequestCancelNexusOperationCommandAttributes(_)
             if !execution.set.follows(Rule::Nexus) =>
         {
-            let name = sequence::command_name(command.command_type);
+            let name = sequence::command_name(kind);
             Err(Refusal::Unimplemented(format!("command {name} needs engine version 3")).into())
         }
         Attributes::ScheduleNexusOperationCommandAttributes(attributes) => {

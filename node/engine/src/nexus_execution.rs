@@ -95,7 +95,7 @@ impl<'set, 'tables> NexusExecution<'set, 'tables> {
             failure_info: Some(info),
             ..Failure::default()
         };
-        let outcome = NexusOutcome::Failure(failure.into());
+        let outcome = NexusOutcome::Failure(Box::new(failure.into()));
         self.close(Status::Terminated, operation, outcome)
     }
 
@@ -226,7 +226,7 @@ impl<'tables> Caller<'tables> for NexusExecution<'_, 'tables> {
         links: Vec<Link>,
     ) -> Result<(), Fault> {
         self.add_links(&links);
-        let failed = |failure| NexusOutcome::Failure(Proto::detached(&failure));
+        let failed = |failure| NexusOutcome::Failure(Box::new(Proto::detached(&failure)));
         let (status, outcome) = match end {
             OperationEnd::Completed(result) => {
                 let result = Proto::detached(&result);

@@ -14,6 +14,39 @@ use prost_types::{DescriptorProto, FieldDescriptorProto, FileDescriptorSet};
 use std::collections::BTreeMap;
 use std::sync::LazyLock;
 
+/// The pattern of the mutations that hold no message of Temporal's API.
+macro_rules! without_messages {
+    () => {
+        Mutation::Bootstrap { .. }
+            | Mutation::SetConfig { .. }
+            | Mutation::LoadConfigFile { .. }
+            | Mutation::CreateApiKey { .. }
+            | Mutation::RevokeApiKey { .. }
+            | Mutation::DeleteNexusEndpoint { .. }
+            | Mutation::AddSearchAttributes { .. }
+            | Mutation::DeleteWorkflowExecution(_)
+            | Mutation::DeleteSlice(_)
+            | Mutation::ClaimTask(_)
+            | Mutation::ClaimQueuedTask { .. }
+            | Mutation::ReturnTask(_)
+            | Mutation::FireDue(_)
+            | Mutation::FireScheduleOnLowDisk(_)
+            | Mutation::DeliverMessage(_)
+            | Mutation::DropCall(_)
+            | Mutation::ResetStickyTaskQueue(_)
+            | Mutation::ShutdownWorker { .. }
+            | Mutation::AbandonStickyQueue(_)
+            | Mutation::QuarantineRun { .. }
+            | Mutation::ReleaseRun(_)
+            | Mutation::RaiseEngineVersion(_)
+            | Mutation::PurgeNamespace(_)
+            | Mutation::FailLostWorkflowTask { .. }
+            | Mutation::AdvanceBatchOperation { .. }
+            | Mutation::DeleteNamespace { .. }
+            | Mutation::RemoveSearchAttributes { .. }
+    };
+}
+
 /// All versions of Temporal's messages, each with the engine version that introduced it. The last
 /// one is `proto/temporal.binpb`.
 const SCHEMAS: &[(u32, &[u8])] = &[(1, steadfast_proto::TEMPORAL_DESCRIPTORS)];
@@ -137,33 +170,7 @@ impl Schema {
             Mutation::RecordCallOutcome { outcome, .. } => outcome.strip(self),
             Mutation::CompleteNexusOperation { completion, .. } => completion.strip(self),
             Mutation::ChangeDeployment { change, .. } => change.strip(self),
-            Mutation::Bootstrap { .. }
-            | Mutation::SetConfig { .. }
-            | Mutation::LoadConfigFile { .. }
-            | Mutation::CreateApiKey { .. }
-            | Mutation::RevokeApiKey { .. }
-            | Mutation::DeleteNexusEndpoint { .. }
-            | Mutation::AddSearchAttributes { .. }
-            | Mutation::DeleteWorkflowExecution(_)
-            | Mutation::DeleteSlice(_)
-            | Mutation::ClaimTask(_)
-            | Mutation::ClaimQueuedTask { .. }
-            | Mutation::ReturnTask(_)
-            | Mutation::FireDue(_)
-            | Mutation::FireScheduleOnLowDisk(_)
-            | Mutation::DeliverMessage(_)
-            | Mutation::DropCall(_)
-            | Mutation::ResetStickyTaskQueue(_)
-            | Mutation::ShutdownWorker { .. }
-            | Mutation::AbandonStickyQueue(_)
-            | Mutation::QuarantineRun { .. }
-            | Mutation::ReleaseRun(_)
-            | Mutation::RaiseEngineVersion(_)
-            | Mutation::PurgeNamespace(_)
-            | Mutation::FailLostWorkflowTask { .. }
-            | Mutation::AdvanceBatchOperation { .. }
-            | Mutation::DeleteNamespace { .. }
-            | Mutation::RemoveSearchAttributes { .. } => {}
+            without_messages!() => {}
         }
         known
     }

@@ -65,12 +65,7 @@ pub(crate) fn convert_refusal(refusal: Refusal) -> Status {
         ),
         Refusal::PermissionDenied(message) => permission_denied(message),
         Refusal::MultiOperation { start, update } => {
-            let operation = |refusal: Option<Box<Refusal>>| {
-                refusal.map_or(Operation::Aborted, |refusal| {
-                    Operation::Failed(convert_refusal(*refusal))
-                })
-            };
-            multi_operation(operation(start), operation(update))
+            multi_operation(operation_of(start), operation_of(update))
         }
         Refusal::AlreadyExists(message) => Status::already_exists(message),
         Refusal::Unimplemented(message) => Status::unimplemented(message),
@@ -97,6 +92,13 @@ pub(crate) fn convert_refusal(refusal: Refusal) -> Status {
             },
         ),
     }
+}
+
+/// Converts one part of a refused multi-operation.
+fn operation_of(refusal: Option<Box<Refusal>>) -> Operation {
+    refusal.map_or(Operation::Aborted, |refusal| {
+        Operation::Failed(convert_refusal(*refusal))
+    })
 }
 
 /// Converts the reason why a call was not served, or why its outcome is unknown.

@@ -78,6 +78,18 @@ pub(crate) fn started(token: &str) -> Option<Variant> {
     }))
 }
 
+async fn assert_forbidden(port: &Port, by_endpoint: &str, header: &str) {
+    for path in [
+        &format!("{by_endpoint}/s/o"),
+        &format!("{BY_QUEUE}/s/o"),
+        "/namespaces/own/nexus/callback",
+        "/nexus/callback",
+    ] {
+        let answer = port.send(&format!("POST {path}"), &[header], "").await;
+        assert_eq!(answer.code, 403, "{path}: {answer:?}");
+    }
+}
+
 #[tokio::test]
 async fn a_follower_serves_starts_and_cancellations_to_the_writers_of_the_namespace() {
     let secured = Secured::start(3, &[]).await;
@@ -96,15 +108,7 @@ async fn a_follower_serves_starts_and_cancellations_to_the_writers_of_the_namesp
         &bearer("own:read").await,
         &bearer("other:write").await,
     ] {
-        for path in [
-            &format!("{by_endpoint}/s/o"),
-            &format!("{BY_QUEUE}/s/o"),
-            "/namespaces/own/nexus/callback",
-            "/nexus/callback",
-        ] {
-            let answer = port.send(&format!("POST {path}"), &[stranger], "").await;
-            assert_eq!(answer.code, 403, "{path}: {answer:?}");
-        }
+        assert_forbidden(&port, &by_endpoint, stranger).await;
     }
 
     let mut worker = secured.service(leader, &secured.admin_key);

@@ -19,6 +19,38 @@ pub(super) fn check(tables: &dyn Tables, run: &Run, report: &mut Report) -> Resu
         !running || run.is_paused() == run.added.pause.is_some(),
         || format!("{}: its status and its pause differ", name()),
     );
+    check_counts(tables, run, report)?;
+    if !run.quarantined.is_empty() {
+        // A quarantined run stays as the panic left it. Its tasks and due times are dropped when they
+        // come up.
+        return Ok(());
+    }
+    update::check(tables, run, report)?;
+    // A reset terminates a run, and the new run takes its callbacks.
+    let may_wait = run.status == i32::from(WorkflowExecutionStatus::Terminated)
+        || (run.close.as_ref()).is_none_or(|close| !close.new_execution_run_id.is_empty());
+    super::callback::check(tables, &run.run, run.added.callbacks, may_wait, report)?;
+    check_workflow_task(run, report);
+    let mut activities: Vec<Box<Activity>> = Vec::new();
+    for_each(tables, &keys::activity_prefix(&run.run), |_, record| {
+        if let Record::Activity(activity) = record {
+            activities.push(activity.clone());
+        }
+    })?;
+    for activity in activities.iter().filter(|_| running) {
+        check_activity(tables, run, activity, report)?;
+    }
+    if running {
+        pending::check(tables, &run.run, report)?;
+        super::nexus::check_operations(tables, run, report)?;
+    }
+    Ok(())
+}
+
+/// Compares the run's counts of pending work with its records.
+fn check_counts(tables: &dyn Tables, run: &Run, report: &mut Report) -> Result<(), Fault> {
+    let name = || format!("{}/{}", run.run.id, run.run.number);
+    let running = run.close.is_none();
     let counts = [
         ("timers", run.pending_timers, keys::timer_prefix(&run.run)),
         (
@@ -61,30 +93,6 @@ pub(super) fn check(tables: &dyn Tables, run: &Run, report: &mut Report) -> Resu
             name()
         )
     });
-    if !run.quarantined.is_empty() {
-        // A quarantined run stays as the panic left it. Its tasks and due times are dropped when they
-        // come up.
-        return Ok(());
-    }
-    update::check(tables, run, report)?;
-    // A reset terminates a run, and the new run takes its callbacks.
-    let may_wait = run.status == i32::from(WorkflowExecutionStatus::Terminated)
-        || (run.close.as_ref()).is_none_or(|close| !close.new_execution_run_id.is_empty());
-    super::callback::check(tables, &run.run, run.added.callbacks, may_wait, report)?;
-    check_workflow_task(run, report);
-    let mut activities: Vec<Box<Activity>> = Vec::new();
-    for_each(tables, &keys::activity_prefix(&run.run), |_, record| {
-        if let Record::Activity(activity) = record {
-            activities.push(activity.clone());
-        }
-    })?;
-    for activity in activities.iter().filter(|_| running) {
-        check_activity(tables, run, activity, report)?;
-    }
-    if running {
-        pending::check(tables, &run.run, report)?;
-        super::nexus::check_operations(tables, run, report)?;
-    }
     Ok(())
 }
 

@@ -28,7 +28,6 @@ pub(super) fn apply(
 ) -> Result<(), CommandError> {
     let cause = Cause::BadScheduleActivityAttributes;
     let limits = &execution.limits;
-    let pending_max = limits.pending_activities_max;
     let eager =
         attributes.request_eager_execution && limits.eager_activities && !execution.run.is_paused();
     check_names(&attributes, limits).map_err(|text| CommandError::bad(cause, text))?;
@@ -51,17 +50,7 @@ pub(super) fn apply(
         );
         return Err(CommandError::bad(Cause::ScheduleActivityDuplicateId, text));
     }
-    if execution.run.pending_activities >= pending_max {
-        let text = format!(
-            "the number of pending activities, {}, has reached the per-workflow limit of \
-             {pending_max}",
-            execution.run.pending_activities
-        );
-        return Err(CommandError::bad(
-            Cause::PendingActivitiesLimitExceeded,
-            text,
-        ));
-    }
+    check_pending(execution)?;
     #[expect(
         deprecated,
         reason = "SDKs still send use_workflow_build_id, and Temporal echoes it"
@@ -95,6 +84,22 @@ pub(super) fn apply(
         completion.eager_activities.push(task);
     } else {
         activity::dispatch(execution, pending)?;
+    }
+    Ok(())
+}
+
+fn check_pending(execution: &Execution<'_, '_>) -> Result<(), CommandError> {
+    let pending_max = execution.limits.pending_activities_max;
+    if execution.run.pending_activities >= pending_max {
+        let text = format!(
+            "the number of pending activities, {}, has reached the per-workflow limit of \
+             {pending_max}",
+            execution.run.pending_activities
+        );
+        return Err(CommandError::bad(
+            Cause::PendingActivitiesLimitExceeded,
+            text,
+        ));
     }
     Ok(())
 }

@@ -77,7 +77,6 @@ pub fn workflow_execution(
         pending_nexus_operations: crate::nexus::describe::pending_operations(tables, run)?,
         pending_workflow_task: pending_workflow_task(run),
         workflow_extended_info: Some(extended_info(run, request_id_infos(tables, run)?)),
-        ..Default::default()
     })
 }
 

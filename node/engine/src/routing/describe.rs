@@ -19,7 +19,7 @@ pub(crate) fn fill(run: &Run, info: &mut WorkflowExecutionInfo) {
         version: VersionId::dotted_or_unversioned(version),
         deployment_version: version.map(VersionId::to_proto),
     };
-    let mut shown = WorkflowExecutionVersioningInfo {
+    let shown = WorkflowExecutionVersioningInfo {
         behavior: versioning.behavior,
         version: version.map(VersionId::dotted).unwrap_or_default(),
         deployment_version: version.map(VersionId::to_proto),

@@ -46,7 +46,7 @@ pub struct NexusRun {
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub enum NexusOutcome {
     Result(Proto<Payload>),
-    Failure(Proto<Failure>),
+    Failure(Box<Proto<Failure>>),
 }
 
 impl NexusRun {

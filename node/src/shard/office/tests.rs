@@ -74,6 +74,7 @@ async fn a_late_task_for_a_poll_of_a_lost_office_goes_back_to_its_queue() {
         .pop()
         .expect("a poll waits");
     let claim = Claim {
+        version: None,
         reservation: reservation.clone(),
         task: None,
     };

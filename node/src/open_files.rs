@@ -38,6 +38,15 @@ pub(crate) fn limit() -> u64 {
     getrlimit(Resource::Nofile).current.unwrap_or(FILES_MAX)
 }
 
+fn kept(files: u64) -> u64 {
+    (files / 4).clamp(KEPT_MIN, KEPT_MAX).min(files / 2)
+}
+
+/// Limits the connections of Nexus calls and callbacks to an eighth of the files that are kept back.
+pub(crate) fn outgoing_connections(files: u64) -> usize {
+    usize::try_from(kept(files) / 8).map_or(usize::MAX, |share| share.max(1))
+}
+
 /// Limits the connections of each port. A full port does not close the others.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct ConnectionLimits {
@@ -49,7 +58,7 @@ pub(crate) struct ConnectionLimits {
 impl ConnectionLimits {
     /// Keeps about a quarter of the files back, and gives most of the rest to clients.
     pub(crate) fn of(files: u64) -> Self {
-        let rest = files - (files / 4).clamp(KEPT_MIN, KEPT_MAX).min(files / 2);
+        let rest = files - kept(files);
         let raft = (rest / 32).max(RAFT_CONNECTIONS_MIN);
         let http = (rest / 8).max(HTTP_CONNECTIONS_MIN);
         let grpc = rest.saturating_sub(raft + http).max(1);

@@ -1,6 +1,7 @@
 //! Makes the calls to URLs over HTTP. Each attempt checks its address against the configuration.
 
 use super::{Outbound, outcome};
+use crate::open_files;
 use futures::FutureExt;
 use futures::future::{BoxFuture, ready};
 use std::sync::Arc;
@@ -19,12 +20,42 @@ use steadfast_nexus::completion::{Completion as HttpCompletion, Outcome};
 use steadfast_nexus::failure::call_error;
 use steadfast_nexus::{AllowedAddresses, link};
 use steadfast_proto::temporal::nexus::v1::request::Variant;
+use tokio::sync::Semaphore;
+use tokio::time::{Instant, timeout};
 
 const TEMPLATE_KEY: &str = "component.nexusoperations.callback.endpoint.template";
 
 /// The way out of a real node.
-#[derive(Debug, Default)]
-pub(crate) struct HttpOutbound(Arc<Client>);
+#[derive(Debug)]
+pub(crate) struct HttpOutbound {
+    client: Arc<Client>,
+    /// A node ends when its storage gets no file descriptor, so the calls have a fixed share.
+    connections: Arc<Semaphore>,
+}
+
+impl Default for HttpOutbound {
+    fn default() -> Self {
+        let connections = open_files::outgoing_connections(open_files::limit());
+        Self {
+            client: Arc::default(),
+            connections: Arc::new(Semaphore::new(connections)),
+        }
+    }
+}
+
+/// Makes a call when a connection is free. The call gets what is left of `limit`.
+async fn with_connection<F: Future<Output = CallOutcome>>(
+    connections: Arc<Semaphore>,
+    limit: Duration,
+    call: impl FnOnce(Duration) -> F,
+) -> CallOutcome {
+    let begun = Instant::now();
+    let Ok(Ok(_connection)) = timeout(limit, connections.acquire()).await else {
+        let why = "all outgoing connections are in use; raise the node's limit of open files";
+        return outcome::error(call_error(why, true));
+    };
+    call(limit.saturating_sub(begun.elapsed())).await
+}
 
 impl Outbound for HttpOutbound {
     fn call(
@@ -54,7 +85,8 @@ impl HttpOutbound {
             return Err("the call has no namespace or no URL".to_owned());
         };
         let allowed = allowed_addresses(tables, &caller.name).map_err(unreadable)?;
-        let (address, client) = (allowed.check(url)?, self.0.clone());
+        let (address, client) = (allowed.check(url)?, self.client.clone());
+        let connections = self.connections.clone();
         match call.request {
             CallRequest::Nexus(mut request) => {
                 let mut kind = CallKind::CancelOperation;
@@ -64,16 +96,20 @@ impl HttpOutbound {
                     start.callback_header.remove("source");
                     kind = CallKind::StartOperation;
                 }
-                Ok(Box::pin(async move {
+                let call = move |limit| async move {
                     outcome::of(kind, client.invoke(&address, &request, limit).await)
-                }))
+                };
+                Ok(Box::pin(with_connection(connections, limit, call)))
             }
-            CallRequest::Completion(mut completion) => Ok(Box::pin(async move {
-                let headers = std::mem::take(&mut completion.headers);
-                let sent = client.complete(&address, to_http(completion), headers, limit);
-                let sent = sent.await;
-                sent.map_or_else(outcome::error, |()| CallOutcome::Accepted)
-            })),
+            CallRequest::Completion(mut completion) => {
+                let call = move |limit| async move {
+                    let headers = std::mem::take(&mut completion.headers);
+                    let sent = client.complete(&address, to_http(completion), headers, limit);
+                    let sent = sent.await;
+                    sent.map_or_else(outcome::error, |()| CallOutcome::Accepted)
+                };
+                Ok(Box::pin(with_connection(connections, limit, call)))
+            }
         }
     }
 }
@@ -136,5 +172,39 @@ pub(crate) fn from_http(completion: HttpCompletion) -> Completion {
         close_time: completion.close_time.as_ref().map(Timestamp::from_proto),
         links: links.into_iter().map(Proto).collect(),
         headers: [].into(),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use futures::future::join_all;
+
+    #[tokio::test(start_paused = true)]
+    async fn a_call_beyond_the_share_of_connections_waits_and_then_is_retried() {
+        let share = open_files::outgoing_connections(1_024);
+        let connections = Arc::new(Semaphore::new(share));
+        for (busy_seconds, last_is_made) in [(9, true), (11, false)] {
+            let call = |_| async move {
+                tokio::time::sleep(Duration::from_secs(busy_seconds)).await;
+                CallOutcome::Accepted
+            };
+            let limit = Duration::from_secs(10);
+            let calls = (0..=share).map(|_| with_connection(connections.clone(), limit, call));
+            let outcomes = join_all(calls).await;
+            assert!(
+                outcomes[..share]
+                    .iter()
+                    .all(|it| matches!(it, CallOutcome::Accepted))
+            );
+            let is_retried = matches!(
+                outcomes[share],
+                CallOutcome::Error {
+                    retryable: true,
+                    ..
+                }
+            );
+            assert_eq!(is_retried, !last_is_made);
+        }
     }
 }

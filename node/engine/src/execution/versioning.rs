@@ -94,6 +94,14 @@ impl Execution<'_, '_> {
         }
     }
 
+    /// Does the same for the version of a run that a reset has opened again.
+    pub(crate) fn reactivate_pin(&mut self) -> Result<(), Fault> {
+        match self.run.behavior().pin() {
+            Some(version) => deployment::reactivate(self.set, self.run.run.namespace, version),
+            None => Ok(()),
+        }
+    }
+
     /// Handles the version of the poller that starts the workflow task: begins a transition, or tells
     /// a pinned run of a new target.
     pub(super) fn meet_poller(&mut self, poller: Option<VersionId>) -> Result<(), Fault> {

@@ -93,6 +93,7 @@ impl Handler for ResetWorkflowExecution<'_> {
             let mask = update.update_mask.as_ref();
             update_options(&mut execution, given, mask, &request.identity)?;
         }
+        execution.reactivate_pin()?;
         execution.schedule_workflow_task()?;
         let run_id = execution.run.run_id.clone();
         let new_run = execution.run.run.clone();

@@ -1,11 +1,13 @@
 //! Versioning overrides of starts, of running workflows and after resets.
 
 use super::{AUTO, PINNED, activity, completion, options, sticky, version};
-use crate::story::start_request;
+use crate::story::{complete_workflow, start_request};
 use crate::world::World;
 use prost_types::FieldMask;
+use steadfast_engine::deployment::version_status;
 use steadfast_engine::routing::VersionOverride;
 use steadfast_engine::{Mutation, Refusal, Reply};
+use steadfast_proto::temporal::enums::v1::WorkerDeploymentVersionStatus as Status;
 use steadfast_proto::temporal::workflow::v1::post_reset_operation::{
     UpdateWorkflowOptions, Variant,
 };
@@ -189,4 +191,19 @@ fn a_reset_keeps_the_pin_of_its_point_unless_an_operation_follows() {
         world.reset_with(event_id, updates).unwrap();
         world.only_for(build);
     }
+}
+
+#[test]
+fn a_reset_that_opens_a_pinned_run_makes_its_drained_version_drain_again() {
+    let mut world = World::after_first_task(completion("1", PINNED, Vec::new()));
+    world.signal("one").unwrap();
+    world.run_task("1", completion("1", PINNED, vec![complete_workflow()]));
+    world.set_current("2");
+    let namespace = world.newest_run("main").run.namespace;
+    let status = |world: &World| version_status(&world.memory, namespace, &version("1")).unwrap();
+    while status(&world) != Some(Status::Drained) {
+        world.fire();
+    }
+    world.reset_with(8, 0).unwrap();
+    assert_eq!(status(&world), Some(Status::Draining));
 }

@@ -13,6 +13,7 @@ use crate::nexus_tasks::{self, NoAnswer};
 use crate::outgoing::http::from_http;
 use crate::shard::{Class, Unavailable, View};
 use prost::Message as _;
+use std::time::Duration;
 use steadfast_engine::id::{NamespaceNumber, QueueKey, TaskKind};
 use steadfast_engine::nexus::endpoint;
 use steadfast_engine::outgoing::{CALLBACK_TOKEN_HEADER, CallbackToken};
@@ -28,6 +29,9 @@ use steadfast_nexus::route::Call as HttpCall;
 use steadfast_proto::temporal::nexus::v1::endpoint_target::Variant as Target;
 use steadfast_proto::temporal::nexus::v1::request::Variant;
 use tonic::{Request, Status};
+
+/// The leader reports a time-out this much earlier, so that a follower can still pass it on.
+const ANSWER_AHEAD: Duration = Duration::from_millis(100);
 
 /// Returns what a call is about, as far as this node's state tells. The layers check the caller's
 /// roles and the rate limits for this namespace.
@@ -145,7 +149,7 @@ async fn dispatch(api: &Api, room: &Room, request: Request<HttpCall>) -> Result<
         }
     }
     task.endpoint = endpoint;
-    let deadline = Call::of(&request).query_deadline();
+    let deadline = Call::of(&request).query_deadline() - ANSWER_AHEAD;
     task.scheduled_time = Some(api.shard.known_time().to_proto());
     let answer = match nexus_tasks::dispatch(&api.shard, queue, task, deadline).await {
         Ok(answer) => answer,

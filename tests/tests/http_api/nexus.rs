@@ -165,6 +165,11 @@ async fn a_follower_serves_starts_and_cancellations_to_the_writers_of_the_namesp
         let answer = finish(waiting).await;
         assert_eq!((answer.code, answer.json()), (code, body));
     }
+    let (unserved, headers) = (
+        format!("POST {BY_QUEUE}/s/o"),
+        [&*writer, "Request-Timeout: 1s"],
+    );
+    assert_eq!(port.send(&unserved, &headers, "").await.code, 520);
 }
 
 #[tokio::test]

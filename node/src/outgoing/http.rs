@@ -85,8 +85,9 @@ impl HttpOutbound {
             return Err("the call has no namespace or no URL".to_owned());
         };
         let allowed = allowed_addresses(tables, &caller.name).map_err(unreadable)?;
-        let (address, client) = (allowed.check(url)?, self.client.clone());
-        let connections = self.connections.clone();
+        let address = allowed.check(url);
+        let address = address.map_err(|why| format!("{why}; see callback.allowedAddresses"))?;
+        let (client, connections) = (self.client.clone(), self.connections.clone());
         match call.request {
             CallRequest::Nexus(mut request) => {
                 let mut kind = CallKind::CancelOperation;

@@ -239,6 +239,7 @@ fn workflow_task(run: &Run, now: Now) -> Vec<Reason> {
             } @else {
                 "The workflow task has waited for a free worker of the queue " (bold(queue))
                 " since " (since) (last_poll_of(run, TaskQueueType::Workflow, queue, now)) "."
+                @if let Some(pin) = run.pin() { " It is pinned to " (version_name(pin)) "." }
             }
         };
         reasons.push(reason(Rank::Working, sentence));

@@ -116,7 +116,10 @@ fn served() -> Vec<(String, String)> {
         .filter_map(|row| {
             let (head, handler) = row.split_once(" = ")?;
             let (rpc, _) = head.split_once('(')?.1.split_once("Request) -> ")?;
-            let service = if handler.starts_with("operator_service::") {
+            let service = if ["operator_service::", "nexus_endpoint::"]
+                .iter()
+                .any(|file| handler.starts_with(file))
+            {
                 "/temporal.api.operatorservice.v1.OperatorService"
             } else {
                 WORKFLOW_SERVICE

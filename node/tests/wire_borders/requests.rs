@@ -76,7 +76,80 @@ pub(super) fn bases() -> BTreeMap<&'static str, Base> {
     let reverse = paged(4, &[(2, &execution)]);
     let update = of(&[(1, &field(1, b"u")), (2, &field(2, b"update"))]);
     let update_ref = of(&[(1, &execution), (2, b"u")]);
+    let deployment: &[(u32, &[u8])] = &[(2, b"d")];
+    let version = of(&[(1, b"b"), (2, b"d")]);
+    let operation: &[(u32, &[u8])] = &[(2, b"o")];
+    let target = field(1, &of(&[(1, b"default"), (2, b"q")]));
+    let spec = of(&[(1, b"shop"), (3, &target)]);
+    let endpoint: (u32, &[u8]) = (1, b"3f1c6f0e-6a54-4c0b-9a55-0d1f4f6f2a10");
+    let nexus_answer = || Base {
+        token: Some(3),
+        namespace: None,
+        ..in_namespace(&[(3, b"not a token")])
+    };
     BTreeMap::from([
+        ("CreateWorkerDeployment", in_namespace(deployment)),
+        ("DescribeWorkerDeployment", in_namespace(deployment)),
+        ("DeleteWorkerDeployment", in_namespace(deployment)),
+        ("ListWorkerDeployments", in_namespace(&[])),
+        (
+            "SetWorkerDeploymentCurrentVersion",
+            in_namespace(&[(2, b"d"), (7, b"b")]),
+        ),
+        (
+            "SetWorkerDeploymentRampingVersion",
+            in_namespace(&[(2, b"d"), (8, b"b")]),
+        ),
+        (
+            "SetWorkerDeploymentManager",
+            in_namespace(&[(2, b"d"), (3, b"m"), (6, b"m")]),
+        ),
+        (
+            "CreateWorkerDeploymentVersion",
+            in_namespace(&[(2, &version)]),
+        ),
+        (
+            "DescribeWorkerDeploymentVersion",
+            in_namespace(&[(3, &version)]),
+        ),
+        (
+            "DeleteWorkerDeploymentVersion",
+            in_namespace(&[(5, &version)]),
+        ),
+        (
+            "UpdateWorkerDeploymentVersionMetadata",
+            in_namespace(&[(5, &version), (4, b"k")]),
+        ),
+        (
+            "UpdateWorkerDeploymentVersionComputeConfig",
+            in_namespace(&[(2, &version), (7, b"g")]),
+        ),
+        (
+            "ValidateWorkerDeploymentVersionComputeConfig",
+            in_namespace(&[(2, &version)]),
+        ),
+        ("CreateNexusEndpoint", free(&[(1, &spec)])),
+        ("GetNexusEndpoint", free(&[endpoint])),
+        ("UpdateNexusEndpoint", free(&[endpoint, (3, &spec)])),
+        ("DeleteNexusEndpoint", free(&[endpoint])),
+        ("ListNexusEndpoints", free(&[])),
+        ("PollNexusTaskQueue", in_namespace(&[(3, &queue)])),
+        ("RespondNexusTaskCompleted", nexus_answer()),
+        ("RespondNexusTaskFailed", nexus_answer()),
+        (
+            "StartNexusOperationExecution",
+            in_namespace(&[(4, b"o"), (5, b"shop"), (6, b"s"), (7, b"n")]),
+        ),
+        ("DescribeNexusOperationExecution", in_namespace(operation)),
+        ("PollNexusOperationExecution", in_namespace(operation)),
+        (
+            "RequestCancelNexusOperationExecution",
+            in_namespace(operation),
+        ),
+        ("TerminateNexusOperationExecution", in_namespace(operation)),
+        ("DeleteNexusOperationExecution", in_namespace(operation)),
+        ("ListNexusOperationExecutions", in_namespace(&[])),
+        ("CountNexusOperationExecutions", in_namespace(&[])),
         ("AddOrUpdateRemoteCluster", free(&[(1, b"127.0.0.1:1")])),
         ("AddSearchAttributes", free(&[(2, b"default")])),
         ("CountActivityExecutions", in_namespace(&[])),

@@ -29,7 +29,19 @@ pub(crate) struct Case {
 
 impl fmt::Display for Case {
     fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(out, "{}-{}-{}.", self.rpc.name(), self.seed, self.number)
+        // The name of a deployment must not contain a dot.
+        let end = if self.rpc.is("WorkerDeployment") {
+            '_'
+        } else {
+            '.'
+        };
+        write!(
+            out,
+            "{}-{}-{}{end}",
+            self.rpc.name(),
+            self.seed,
+            self.number
+        )
     }
 }
 

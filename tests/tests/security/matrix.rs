@@ -35,6 +35,7 @@ fn needs(service: &str, name: &str) -> Needs {
     match () {
         () if is("GetSystemInfo") => Needs::Nothing,
         () if is("ListNamespaces GetClusterInfo GetSearchAttributes") => Needs::AnyRole,
+        () if is("GetNexusEndpoint ListNexusEndpoints") => Needs::System(READERS),
         () if name.contains("Cluster") || name.contains("Endpoint") => Needs::System(&["admin"]),
         () if is("DescribeNamespace GetWorkflowExecutionHistory") => Needs::Namespace(&ROLES),
         () if name.ends_with("Namespace") || begins("AddSearch RemoveSearch") => {

@@ -154,9 +154,17 @@ fn each_bound_can_be_reached_and_none_exceeded() {
         assert!(refused.contains(&most.to_string()) || refused.contains("100 years"));
     }
     for key in keys::KEYS {
-        for json in ["null", "-1", "[]"] {
+        for json in ["null", "-1"] {
             assert!(check_entries(key.name, json).is_err(), "{}", key.name);
         }
+        let lists = ["Addresses", "Blacklist", "Headers"];
+        let is_list = lists.iter().any(|end| key.name.ends_with(end));
+        assert_eq!(
+            check_entries(key.name, "[]").is_ok(),
+            is_list,
+            "{}",
+            key.name
+        );
     }
 }
 

@@ -124,7 +124,7 @@ fn encoded_attributes_hide_messages_and_stack_traces_at_every_depth() {
 fn kinds_that_are_not_known_keep_their_message() {
     let failure = wire::Failure {
         message: "from another world".to_string(),
-        failure_info: Some(FailureInfo::NexusHandlerFailureInfo(Default::default())),
+        failure_info: Some(FailureInfo::ResetWorkflowFailureInfo(Default::default())),
         ..Default::default()
     };
     let read = DefaultFailureConverter::default().from_wire(failure, &Converter::default());

@@ -2,6 +2,7 @@
 
 mod a_batch_operates_once;
 mod a_completed_activity_is_not_handed_out_again;
+mod a_pinned_run_never_meets_another_version;
 mod a_repeat_with_another_body_has_no_effect;
 mod a_request_id_has_one_effect;
 mod a_run_closes_once;
@@ -12,6 +13,7 @@ mod acknowledged_signals_are_there_once;
 mod acknowledged_starts_are_there;
 mod acknowledged_updates_are_there;
 mod activities_that_workers_get_are_scheduled;
+mod an_operation_ends_once;
 mod children_match_their_parents;
 mod claims_are_linearizable;
 mod committed_logs_agree;
@@ -86,6 +88,8 @@ checkers! {
     lists_show_what_was_acknowledged,
     scheduled_actions_are_taken_once,
     a_batch_operates_once,
+    an_operation_ends_once,
+    a_pinned_run_never_meets_another_version,
     enough_has_happened,
 }
 

@@ -16,6 +16,7 @@ mod brake;
 mod candidacy;
 mod claim;
 mod delivery;
+mod direct;
 mod effect;
 mod embedded;
 mod exchange;
@@ -41,6 +42,7 @@ mod watchers;
 mod work_metrics;
 mod worker_polls;
 
+pub use crate::matching::DirectTask;
 pub use apply::Machine;
 pub use embedded::{LeaderLoad, look_twice};
 pub use exchange::Exchange;
@@ -109,7 +111,8 @@ pub(crate) struct Core {
     store: StateStore<StateRecord>,
     raft: OnceLock<RaftNode>,
     pub(crate) time: ClusterTime,
-    entropy: Arc<dyn Entropy>,
+    pub(crate) entropy: Arc<dyn Entropy>,
+    pub(crate) outbound: OnceLock<Arc<dyn crate::outgoing::Outbound>>,
     seed: Seed,
     pub(crate) sizes: Sizes,
     may_block: bool,
@@ -172,6 +175,7 @@ impl Shard {
             store: parts.store,
             raft: OnceLock::new(),
             entropy: parts.entropy,
+            outbound: OnceLock::new(),
             seed: parts.seed,
             sizes: parts.sizes,
             may_block: parts.may_block,

@@ -233,3 +233,26 @@ class Workflows(Generator):
         ):
             del command.args["reuse"]  # The end of the old run would race with the start of the new one.
         return [command]
+
+
+class Pauses(Workflows):
+    """Workflows that an operator pauses now and then."""
+
+    options = dict(OPTIONS, pause=dict(request="p1", run="1"), unpause=dict(request="p1", run="1"))
+    length = 30
+
+    def __init__(self, seed: int, side: Side) -> None:
+        super().__init__(seed, side)
+        # Temporal 1.31 dispatches an activity that is reset during a pause.
+        self.themes -= {"time-outs", "operator"}
+        self.taste.update(poll=3, complete=3, pause=3, unpause=1)
+
+    def client_calls(self, name: str) -> list[Choice]:
+        run = self.side.run(name)
+        # Temporal 1.32 treats a pending workflow task in another way than 1.31, which also fails before the first one.
+        can_pause = run.is_idle and bool(run.task_queue() or not run.is_open)
+        pause, unpause = (0.5, 3) if run.is_paused else (8 if run.is_open else 0.2, 0.3)
+        own: list[Choice] = [(pause * can_pause, "pause", ""), (unpause, "unpause", "")]
+        # A refused call makes Temporal forget open updates.
+        is_careful = self.side.is_closing(name) or self.side.unanswered("update", "update_start")
+        return super().client_calls(name) + ([] if is_careful else own)

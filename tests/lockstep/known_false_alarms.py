@@ -118,7 +118,37 @@ def forgot_that_update_was_sent(scene: Scene, difference: Difference) -> bool:
     return False
 
 
+def names_new_routing(scene: Scene, difference: Difference) -> bool:
+    """Temporal's answer has the values of the request."""
+    deployment, build = scene.step.name[0], scene.step.name[1:]
+    values = (f"{deployment}.{build}", deployment, build) if build else ("__unversioned__",)
+    return difference.left in (*values, f"{scene.step['share']}.0", "-")
+
+
 ALL = [
+    false_alarm(
+        "a version that a refused call has created is CREATED in one answer of Temporal, and INACTIVE in another",
+        r"version\.\S+\.status = \w+_CREATED / \w+_INACTIVE",
+        lambda scene, _: any(
+            step["early"] and refused for step, refused in zip(scene.steps, scene.refused, strict=True)
+        ),
+    ),
+    false_alarm(
+        "Temporal retries a callback for ever if a later run has another operation with the same event id",
+        r"closed run\.callbacks\.last_attempt_failure\.message = .* \(INTERNAL\) / .* \(NOT_FOUND\).*",
+        lambda scene, _: len(scene.left.workflows["a"]) > 1,
+        ends=True,
+    ),
+    false_alarm(
+        "Temporal has several texts for an operation that has ended",
+        r"(closed )?run\.callbacks\.last_attempt_failure\.message = (handler error \(NOT_FOUND\): ).* / \2.*"
+        r"|WORKFLOW_TASK_FAILED\.failure\.message = .* an already complete op.* / .* already completed op.*",
+    ),
+    false_alarm(
+        "Temporal makes a change of the routing twice, and returns the new routing as the previous one",
+        r"dep_(current|ramp)\.previous_\S+ = .*",
+        names_new_routing,
+    ),
     false_alarm(
         "the time-out of a workflow task has jitter from the fourth attempt on",
         r"WORKFLOW_TASK_SCHEDULED\.start_to_close_timeout = .*",
@@ -126,7 +156,7 @@ ALL = [
     ),
     false_alarm(
         "Temporal shows no worker, or the last one, in a task that it has not stored",
-        r"WORKFLOW_TASK_STARTED\.identity = (-|tester) / worker",
+        r"WORKFLOW_TASK_STARTED\.identity = (-|tester|worker\S*) / worker\S*",
         is_not_stored,
     ),
     false_alarm(

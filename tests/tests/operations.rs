@@ -3,8 +3,12 @@
 
 #![expect(clippy::unwrap_used, reason = "a failing step of a test ends it")]
 
+#[path = "operations/callbacks.rs"]
+mod callbacks;
 #[path = "operations/config_file.rs"]
 mod config_file;
+#[path = "operations/deployments.rs"]
+mod deployments;
 #[path = "operations/overview.rs"]
 mod overview;
 #[path = "operations/task_queues.rs"]

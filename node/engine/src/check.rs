@@ -3,14 +3,19 @@
 
 mod activity;
 mod batch;
+mod callback;
+mod deployment;
 mod history;
 mod index;
+mod nexus;
+mod nexus_execution;
 mod outbox;
 mod pending;
 mod run;
 mod schedule;
 mod search_index;
 mod update;
+mod versioning;
 
 use crate::reply::Fault;
 use crate::tables::{Key, Record, Records, Run, Tables};
@@ -23,6 +28,7 @@ pub fn check_state(tables: &dyn Tables) -> Result<Vec<String>, Fault> {
     let mut report = Report::default();
     let mut runs = Vec::new();
     let mut activities = Vec::new();
+    let mut operations = Vec::new();
     let mut schedules = Vec::new();
     let mut batch_jobs = Vec::new();
     for_each(tables, &[1], |_, record| {
@@ -30,6 +36,8 @@ pub fn check_state(tables: &dyn Tables) -> Result<Vec<String>, Fault> {
             runs.push(run.clone());
         } else if let Record::ActivityRun(run) = record {
             activities.push(run.clone());
+        } else if let Record::NexusRun(run) = record {
+            operations.push(run.clone());
         } else if let Record::Schedule(schedule) = record {
             schedules.push(schedule.clone());
         } else if let Record::BatchJob(job) = record {
@@ -43,6 +51,9 @@ pub fn check_state(tables: &dyn Tables) -> Result<Vec<String>, Fault> {
     for run in &activities {
         activity::check(tables, run, &mut report)?;
     }
+    for run in &operations {
+        nexus_execution::check(tables, run, &mut report)?;
+    }
     for schedule in &schedules {
         schedule::check(tables, schedule, &mut report)?;
     }
@@ -50,7 +61,10 @@ pub fn check_state(tables: &dyn Tables) -> Result<Vec<String>, Fault> {
         batch::check(tables, job, &mut report)?;
     }
     index::check(tables, &runs, &mut report)?;
+    versioning::check(tables, &runs, &mut report)?;
     pending::check_quarantine_index(tables, &mut report)?;
+    nexus::check_endpoints(tables, &mut report)?;
+    deployment::check(tables, &mut report)?;
     search_index::check(tables, &mut report)?;
     Ok(report.violations)
 }

@@ -7,8 +7,10 @@
 pub(crate) mod activity;
 mod batches;
 mod buffer;
+mod callbacks;
 pub(crate) mod child;
 pub(crate) mod external;
+pub(crate) mod nexus;
 mod outbox;
 
 mod close;
@@ -18,10 +20,12 @@ mod links;
 mod next_run;
 mod open;
 mod own_search_attributes;
+mod pause;
 mod requests;
 mod reset;
 mod reset_points;
 pub(crate) mod update;
+mod versioning;
 pub(crate) mod workflow_task;
 
 pub(crate) use outbox::send;
@@ -34,6 +38,7 @@ pub use next_run::NextRun;
 pub use open::Opening;
 pub(crate) use open::{new_run_id, start_timeouts};
 pub(crate) use own_search_attributes::{REPORTED_PROBLEMS, is_set_by_server};
+pub use pause::NOT_PAUSED;
 pub(crate) use reset::{Fork, ReapplyFilter};
 pub use reset_points::reset_points;
 pub use update::{ACCEPTED_UPDATE_COMPLETED_WORKFLOW, ReappliedUpdate, updates_to_reapply};
@@ -56,7 +61,6 @@ use crate::visibility;
 use prost::Message;
 use std::sync::Arc;
 use steadfast_planted::{Bug, planted};
-use steadfast_proto::temporal::enums::v1::WorkflowExecutionStatus;
 use steadfast_proto::temporal::history::v1::HistoryEvent;
 
 /// One run and the mutation's write set.
@@ -70,6 +74,8 @@ pub struct Execution<'set, 'tables> {
     pub(crate) limits: Arc<NamespaceLimits>,
     batch: Vec<HistoryEvent>,
     is_new: bool,
+    /// The status that the run's row in the list shows.
+    listed_status: i32,
     /// A workflow task was scheduled here and still needs a queue or a poller.
     dispatch: bool,
     task_ended: bool,
@@ -84,6 +90,10 @@ pub struct Execution<'set, 'tables> {
     pub(crate) leaves_parent: bool,
     /// A reset ends this run, and the new run reports to the schedule.
     pub(crate) leaves_schedule: bool,
+    /// A reset ends this run, and then decides which of its callbacks are called.
+    pub(crate) leaves_callbacks: bool,
+    /// The next run of the chain has the callbacks that wait for the workflow's end.
+    passes_callbacks_on: bool,
     /// The number of paused activities of each type, once this change has counted them.
     paused_types: Option<std::collections::BTreeMap<String, usize>>,
 }
@@ -103,6 +113,7 @@ impl<'set, 'tables> Execution<'set, 'tables> {
         let (leaves_parent, leaves_schedule) = (false, false);
         Ok(Self {
             set,
+            listed_status: run.status,
             run,
             limits,
             batch,
@@ -115,6 +126,8 @@ impl<'set, 'tables> Execution<'set, 'tables> {
             leaves_children,
             leaves_parent,
             leaves_schedule,
+            leaves_callbacks: false,
+            passes_callbacks_on: false,
             paused_types: None,
         })
     }
@@ -217,7 +230,11 @@ impl<'set, 'tables> Execution<'set, 'tables> {
             self.run.state_transitions += 1;
         }
         self.write_batches();
-        if self.is_new || self.closed_here && !planted(Bug::ClosedRunStaysListed) {
+        let has_other_status = self.is_open() && self.run.status != self.listed_status;
+        if self.is_new
+            || has_other_status
+            || self.closed_here && !planted(Bug::ClosedRunStaysListed)
+        {
             self.write_row()?;
         }
         let run = self.run.run.clone();
@@ -235,16 +252,25 @@ impl<'set, 'tables> Execution<'set, 'tables> {
         Ok(self.set)
     }
 
+    /// Ends a change that has only moved waiting tasks. It has no event, and is no state transition.
+    pub(crate) fn store(self) {
+        let run = self.run.run.clone();
+        self.set.put(keys::run_key(&run), Record::Run(self.run));
+        self.set.end_change(&run);
+    }
+
     fn dispatch_workflow_task(&mut self) -> Result<(), Fault> {
         if !std::mem::take(&mut self.dispatch) {
             return Ok(());
         }
+        let version = self.route_workflow_task()?;
         let Some(task) = self.run.workflow_task.as_ref() else {
             return Ok(());
         };
         let (queue, kind) = (self.workflow_queue(&task.queue), task.kind);
+        let list = queue.list(version.as_ref());
         if let Some(reservation) =
-            task_queue::take_reservation(self.set, &queue, self.run.priority.as_deref())?
+            task_queue::take_reservation(self.set, list, self.run.priority.as_deref())?
         {
             if self.terminate_if_over_limit()? {
                 self.set.reservations.push(reservation);
@@ -254,6 +280,7 @@ impl<'set, 'tables> Execution<'set, 'tables> {
             if kind != WorkflowTaskKind::Speculative {
                 self.run.state_transitions += 1;
             }
+            self.run.added.queued_for = version;
             let task = self.start_workflow_task(&reservation)?;
             let task = Box::new(AssignedTask::Workflow(task));
             self.set
@@ -261,7 +288,7 @@ impl<'set, 'tables> Execution<'set, 'tables> {
                 .push(Effect::TaskAssigned { reservation, task });
             return Ok(());
         }
-        self.queue_workflow_task(&queue);
+        self.queue_workflow_task(version, self.set.now);
         Ok(())
     }
 
@@ -282,8 +309,7 @@ impl<'set, 'tables> Execution<'set, 'tables> {
             history_bytes: filled(run.history_bytes),
             state_transitions: filled(run.state_transitions),
         };
-        let running = i32::from(WorkflowExecutionStatus::Running);
-        let before = (!self.is_new).then_some(running);
+        let before = (!self.is_new).then_some(self.listed_status);
         visibility::put_row(self.set, row, before, &run.search_attributes)
     }
 

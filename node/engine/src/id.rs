@@ -3,6 +3,7 @@
 use crate::time::Timestamp;
 use serde::ser::SerializeStruct;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
+use steadfast_proto::temporal::enums::v1::TaskQueueType;
 
 /// A namespace's dense number; the name may change, this does not. 0 is never used.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
@@ -17,13 +18,15 @@ pub enum ExecutionKind {
     Activity,
     Schedule,
     BatchJob,
+    /// A standalone Nexus operation.
+    NexusOperation,
 }
 
 /// One run of one execution. Due times, queued tasks, task tokens and rows of lists belong to it.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct RunRef {
     pub namespace: NamespaceNumber,
-    /// The workflow id, the id of a standalone activity, the schedule id or the job id.
+    /// The workflow id, the id of a standalone activity or operation, the schedule id or the job id.
     pub id: String,
     /// A consecutive number that `apply` assigns, and never assigns twice.
     pub number: u64,
@@ -50,6 +53,7 @@ impl Division {
             ExecutionKind::Activity => 1,
             ExecutionKind::Schedule => 2,
             ExecutionKind::BatchJob => 3,
+            ExecutionKind::NexusOperation => 4,
         };
         Self(kind << NAMESPACE_BITS | namespace.0)
     }
@@ -65,6 +69,7 @@ impl Division {
             1 => ExecutionKind::Activity,
             2 => ExecutionKind::Schedule,
             3 => ExecutionKind::BatchJob,
+            4 => ExecutionKind::NexusOperation,
             _ => return None,
         };
         let namespace = self.0 & ((1 << NAMESPACE_BITS) - 1);
@@ -229,12 +234,40 @@ pub fn uuid_bytes(text: &str) -> Option<[u8; 16]> {
     Some(bytes)
 }
 
-/// The two kinds of task that workers poll for.
+/// The kinds of task that workers poll for.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub enum TaskKind {
     /// Workflow tasks, on normal and sticky queues.
     Workflow,
     Activity,
+    /// Nexus tasks go from the leader to a waiting poll. They are never stored.
+    Nexus,
+}
+
+impl TaskKind {
+    #[must_use]
+    pub fn to_proto(self) -> TaskQueueType {
+        match self {
+            Self::Workflow => TaskQueueType::Workflow,
+            Self::Activity => TaskQueueType::Activity,
+            Self::Nexus => TaskQueueType::Nexus,
+        }
+    }
+
+    /// Returns the byte that stands for the kind in keys.
+    pub(crate) fn byte(self) -> u8 {
+        match self {
+            Self::Workflow => 0,
+            Self::Activity => 1,
+            Self::Nexus => 2,
+        }
+    }
+
+    /// Returns `None` for a kind that this program does not know.
+    pub(crate) fn of_byte(byte: u8) -> Option<Self> {
+        let all = [Self::Workflow, Self::Activity, Self::Nexus];
+        all.into_iter().find(|kind| kind.byte() == byte)
+    }
 }
 
 /// A task queue of one kind. A sticky queue is a queue of workflow tasks with a worker's own name.

@@ -6,14 +6,18 @@
 //! From [`Rule::ScopedConfig`](crate::rules::Rule::ScopedConfig) on, a key can have a list of values with
 //! constraints. `limits/keys.rs` has the table of all keys.
 
+mod callback;
+mod deployment;
 mod entries;
 mod keys;
+mod nexus;
 mod older;
 mod resolved;
 #[cfg(test)]
 mod tests;
 mod value;
 
+pub use nexus::NexusLimits;
 pub use older::{check_value, limits_of};
 pub(crate) use resolved::{NamespaceLimits, Resolved};
 
@@ -39,6 +43,11 @@ pub struct Scope<'a> {
 #[must_use]
 pub fn is_used(key: &str) -> bool {
     UsedKey::find(key).is_some()
+}
+
+/// Reads the value of a key that holds a duration.
+pub(crate) fn span_of(value: &Value) -> Option<crate::time::Span> {
+    value::span(value).ok()
 }
 
 /// Returns whether the value 0 of a key would refuse or terminate every workflow.

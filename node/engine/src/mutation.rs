@@ -7,16 +7,22 @@ pub(crate) mod abandon_sticky_queue;
 pub(crate) mod add_search_attributes;
 pub(crate) mod advance_batch_operation;
 pub(crate) mod bootstrap;
+mod change_deployment;
 pub(crate) mod claim_queued_task;
 pub(crate) mod claim_task;
+mod complete_nexus_operation;
 mod create_api_key;
+mod create_nexus_endpoint;
 pub(crate) mod create_schedule;
 pub(crate) mod delete_activity_execution;
 pub(crate) mod delete_namespace;
+mod delete_nexus_endpoint;
+mod delete_nexus_operation_execution;
 pub(crate) mod delete_schedule;
 pub(crate) mod delete_slice;
 pub(crate) mod delete_workflow_execution;
 pub(crate) mod deliver_message;
+mod drop_call;
 pub(crate) mod execute_multi_operation;
 pub(crate) mod fail_lost_workflow_task;
 pub(crate) mod fire_due;
@@ -28,14 +34,17 @@ mod new_run;
 pub(crate) mod operate_activities;
 mod operate_activities_once;
 pub(crate) mod patch_schedule;
+pub(crate) mod pause_workflow_execution;
 pub(crate) mod purge_namespace;
 pub(crate) mod quarantine_run;
 pub(crate) mod raise_engine_version;
 pub(crate) mod record_activity_task_heartbeat;
+mod record_call_outcome;
 pub(crate) mod register_namespace;
 pub(crate) mod release_run;
 pub(crate) mod remove_search_attributes;
 pub(crate) mod request_cancel_activity_execution;
+mod request_cancel_nexus_operation_execution;
 pub(crate) mod request_cancel_workflow_execution;
 pub(crate) mod reset_sticky_task_queue;
 pub(crate) mod reset_workflow_execution;
@@ -53,26 +62,35 @@ pub(crate) mod shutdown_worker;
 pub(crate) mod shutdown_worker_instance;
 pub(crate) mod signal_with_start_workflow_execution;
 pub(crate) mod signal_workflow_execution;
-pub(crate) mod start_activity_execution;
+mod start_activity_execution;
 pub(crate) mod start_batch_operation;
+pub(crate) mod start_nexus_operation_execution;
 pub(crate) mod start_workflow_execution;
 pub(crate) mod stop_batch_operation;
 mod target;
 pub(crate) mod terminate_activity_execution;
+mod terminate_nexus_operation_execution;
 pub(crate) mod terminate_workflow_execution;
+pub(crate) mod unpause_workflow_execution;
 pub(crate) mod update_namespace;
+mod update_nexus_endpoint;
 pub(crate) mod update_schedule;
 pub(crate) mod update_task_queue_config;
 pub(crate) mod update_workflow_execution;
 pub(crate) mod update_workflow_execution_options;
 mod workflow_task_of;
 
+use crate::deployment::DeploymentChange;
 use crate::id::{NamespaceNumber, PollId, QueueKey, Reservation, RunRef, TaskKind};
+use crate::outgoing::{CallOutcome, CallbackToken, Completion, ReadyCall};
 use crate::proto::Proto;
 use crate::tables::{Key, MessageRef};
 use crate::time::{Span, Timestamp};
 use serde::{Deserialize, Serialize};
+use std::collections::BTreeSet;
 use steadfast_proto::temporal::activity::v1::ActivityOptions;
+use steadfast_proto::temporal::history::v1 as history;
+use steadfast_proto::temporal::nexus::v1::EndpointSpec;
 use steadfast_proto::temporal::workflowservice::v1 as wire;
 
 /// Sixteen random bytes that the proposer draws. `apply` derives run ids and jitter from them.
@@ -343,6 +361,51 @@ pub enum Mutation {
     LoadConfigFile {
         /// All keys of the file, with their JSON values.
         values: Vec<(String, String)>,
+    },
+    /// The leader proposes this after each attempt of an outgoing call. See [`crate::outgoing`].
+    RecordCallOutcome {
+        ready: ReadyCall,
+        /// The number of attempts that had finished before. Another number is refused as not found.
+        attempt: i32,
+        outcome: CallOutcome,
+    },
+    /// The leader proposes this for a ready call that its owner does not need any more.
+    DropCall(ReadyCall),
+    /// The handler of an asynchronous Nexus operation reports its end.
+    CompleteNexusOperation {
+        token: CallbackToken,
+        completion: Completion,
+    },
+    CreateNexusEndpoint(Proto<EndpointSpec>),
+    UpdateNexusEndpoint {
+        id: String,
+        /// The version that the caller has read.
+        version: i64,
+        spec: Proto<EndpointSpec>,
+    },
+    DeleteNexusEndpoint {
+        id: String,
+    },
+    /// Changes a worker deployment or one of its versions.
+    ChangeDeployment {
+        namespace: String,
+        name: String,
+        identity: String,
+        /// The build ids of which the leader knows that they have no pollers.
+        unpolled: BTreeSet<String>,
+        change: DeploymentChange,
+    },
+    StartNexusOperationExecution(Proto<wire::StartNexusOperationExecutionRequest>),
+    RequestCancelNexusOperationExecution(Proto<wire::RequestCancelNexusOperationExecutionRequest>),
+    TerminateNexusOperationExecution(Proto<wire::TerminateNexusOperationExecutionRequest>),
+    DeleteNexusOperationExecution(Proto<wire::DeleteNexusOperationExecutionRequest>),
+    PauseWorkflowExecution {
+        target: ExecutionTarget,
+        event: Proto<history::WorkflowExecutionPausedEventAttributes>,
+    },
+    UnpauseWorkflowExecution {
+        target: ExecutionTarget,
+        event: Proto<history::WorkflowExecutionUnpausedEventAttributes>,
     },
 }
 

@@ -9,7 +9,7 @@ use crate::execution::Execution;
 use crate::id::{ExecutionKind, RunRef};
 use crate::limits::NamespaceLimits;
 use crate::reply::Fault;
-use crate::tables::{Activity, DueKind, WriteSet, keys};
+use crate::tables::{Activity, DueKind, Run, WriteSet, keys};
 use crate::time::Timestamp;
 use std::sync::Arc;
 use steadfast_proto::temporal::common::v1::{Payloads, Priority};
@@ -48,8 +48,16 @@ pub(crate) trait Owner<'tables> {
 
     fn run_id(&self) -> &str;
 
+    /// Returns the run of the workflow; `None` for a standalone activity.
+    fn run(&self) -> Option<&Run>;
+
     /// Returns whether the execution is open and not quarantined.
     fn is_active(&self) -> bool;
+
+    /// Returns whether the execution is a paused workflow, whose activities must wait.
+    fn is_paused(&self) -> bool {
+        false
+    }
 
     /// Returns the priority of activities that have none of their own.
     fn priority(&self) -> Option<&Priority>;
@@ -96,7 +104,9 @@ impl<'set, 'tables> AnyOwner<'set, 'tables> {
         Ok(match run.kind {
             ExecutionKind::Workflow => Execution::load(set, run)?.map(Self::Workflow),
             ExecutionKind::Activity => ActivityExecution::load(set, run)?.map(Self::Activity),
-            ExecutionKind::Schedule | ExecutionKind::BatchJob => None,
+            ExecutionKind::Schedule | ExecutionKind::BatchJob | ExecutionKind::NexusOperation => {
+                None
+            }
         })
     }
 
@@ -140,8 +150,16 @@ impl<'tables> Owner<'tables> for AnyOwner<'_, 'tables> {
         self.inner().run_id()
     }
 
+    fn run(&self) -> Option<&Run> {
+        self.inner().run()
+    }
+
     fn is_active(&self) -> bool {
         self.inner().is_active()
+    }
+
+    fn is_paused(&self) -> bool {
+        self.inner().is_paused()
     }
 
     fn priority(&self) -> Option<&Priority> {

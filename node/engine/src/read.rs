@@ -6,11 +6,13 @@
 pub mod activity;
 pub mod api_key;
 pub mod batch;
+pub mod deployment;
 pub mod describe;
 pub mod history;
 #[cfg(test)]
 pub(crate) mod memory;
 pub mod namespace;
+pub mod nexus_execution;
 pub mod queue;
 pub mod schedule;
 pub mod target;

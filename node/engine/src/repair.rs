@@ -1,5 +1,5 @@
 //! Gives executions the due items and queue entries that they lack: one execution after its
-//! quarantine, and all open ones after an upgrade from rules that could lose a timer.
+//! quarantine or pause, and all open ones after an upgrade from rules that could lose a timer.
 //!
 //! Both stop when the budget is spent. A due item then holds the key at which they continue.
 
@@ -9,7 +9,7 @@ use crate::owner::{AnyOwner, Owner};
 use crate::pending::{self, Needed};
 use crate::reply::Fault;
 use crate::tables::{DueKind, Key, Record, WriteSet, keys, wrong_record};
-use crate::{quarantine, schedule};
+use crate::{nexus_execution, quarantine, schedule};
 
 /// Limits the executions of one mutation. Each may need a read from the disk.
 const EXECUTIONS_MAX: usize = 128;
@@ -66,6 +66,9 @@ pub(crate) fn one(set: &mut WriteSet<'_>, run: &RunRef, from: Key) -> Result<(),
     } else if run.kind == ExecutionKind::Schedule {
         schedule::repair(set, run)?;
         None
+    } else if run.kind == ExecutionKind::NexusOperation {
+        nexus_execution::repair(set, run)?;
+        None
     } else if let Some(owner) = AnyOwner::load(set, run)?.filter(Owner::is_active) {
         add_missing(owner, from)?
     } else {
@@ -81,6 +84,13 @@ pub(crate) fn one(set: &mut WriteSet<'_>, run: &RunRef, from: Key) -> Result<(),
 /// Returns the key at which the work continues; `None` at the end.
 fn add_missing(mut owner: AnyOwner<'_, '_>, from: Key) -> Result<Option<Key>, Fault> {
     let run = owner.reference().clone();
+    // A quarantine drops the item that moves a run's activities to another version.
+    if let AnyOwner::Workflow(execution) = &mut owner
+        && from.is_empty()
+        && !execution.run.has_no_versioning()
+    {
+        activity::route_all_again(execution, Key::new())?;
+    }
     let (first, end) = pending::key_range(&run);
     let (mut from, most) = (from.max(first), owner.set().slice(RECORDS_MAX));
     loop {
@@ -93,6 +103,9 @@ fn add_missing(mut owner: AnyOwner<'_, '_>, from: Key) -> Result<Option<Key>, Fa
             }
         }
         let Some((last, _)) = records.last().filter(|_| records.len() == most) else {
+            if let AnyOwner::Workflow(execution) = &mut owner {
+                execution.repair_nexus_operations()?;
+            }
             return Ok(None);
         };
         from = keys::key_after(last);
@@ -108,10 +121,12 @@ fn add(owner: &mut AnyOwner<'_, '_>, needed: Needed) -> Result<(), Fault> {
         // The task gets a new number, because the leader reads a fair queue only forwards.
         Needed::Task { queue, subject, .. } => match (queue.kind, owner) {
             (TaskKind::Workflow, AnyOwner::Workflow(execution)) => {
-                execution.queue_workflow_task(&queue);
+                let version = execution.route_workflow_task()?;
+                execution.queue_workflow_task(version, execution.set.now);
                 let run = execution.run.clone();
                 execution.set.put(keys::run_key(&run.run), Record::Run(run));
             }
+            (TaskKind::Nexus, _) => {}
             (TaskKind::Workflow | TaskKind::Activity, owner) => {
                 if let Some(waiting) = activity::load(owner, subject)? {
                     activity::dispatch(owner, waiting)?;

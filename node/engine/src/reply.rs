@@ -1,9 +1,11 @@
 //! Results of `apply`: replies, refusals and faults.
 
+use crate::deployment::Changed;
 use crate::effect::AssignedTask;
 use crate::id::RunRef;
 use steadfast_proto::temporal::activity::v1::ActivityOptions;
 use steadfast_proto::temporal::common::v1 as common;
+use steadfast_proto::temporal::nexus::v1::Endpoint;
 use steadfast_proto::temporal::taskqueue::v1::TaskQueueConfig;
 use steadfast_proto::temporal::workflow::v1::WorkflowExecutionOptions;
 
@@ -88,6 +90,16 @@ pub enum Reply {
         /// More slices are needed.
         more: bool,
     },
+    /// CreateNexusEndpoint and UpdateNexusEndpoint.
+    NexusEndpoint(Box<Endpoint>),
+    /// A change of a worker deployment.
+    Deployment(Box<Changed>),
+    /// StartNexusOperationExecution.
+    NexusOperationStarted {
+        run_id: String,
+        /// False if the run existed before.
+        started: bool,
+    },
 }
 
 /// A deterministic refusal of a request. `node/src/api/status.rs` maps each to a gRPC code and its
@@ -158,6 +170,16 @@ pub enum Refusal {
     /// ALREADY_EXISTS with ActivityExecutionAlreadyStartedFailure.
     #[error("activity execution already started")]
     ActivityExecutionAlreadyStarted {
+        /// Request id that started the existing run.
+        start_request_id: String,
+        run_id: String,
+    },
+    /// ALREADY_EXISTS without details.
+    #[error("{0}")]
+    AlreadyExists(String),
+    /// ALREADY_EXISTS with NexusOperationExecutionAlreadyStartedFailure.
+    #[error("nexus operation execution already started")]
+    NexusOperationAlreadyStarted {
         /// Request id that started the existing run.
         start_request_id: String,
         run_id: String,

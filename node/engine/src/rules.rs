@@ -153,6 +153,14 @@ rules! {
         "The state holds API keys.";
     ScopedConfig 3
         "Dynamic configuration has values for one namespace or task queue, and can come from a file. It sets default retry policies, limits of search attributes, the minimum retention and rate limits.";
+    Nexus 3
+        "Workflows call Nexus operations, and the leader makes outgoing calls.";
+    WorkerDeployments 3
+        "Worker deployments have versions, which decide which workers get a task.";
+    Callbacks 3
+        "Workflows, updates and standalone activities have completion callbacks. A start can attach links alone.";
+    WorkflowPause 3
+        "Operators pause and unpause workflows.";
 }
 
 impl Meta {
@@ -195,9 +203,12 @@ impl WriteSet<'_> {
         ZoneData::of(&self.meta)
     }
 
-    /// Returns a worker's version for started events; `None` under older rules.
+    /// Returns a worker's version for started events; `None` under older rules, and for a version
+    /// of a deployment.
     pub(crate) fn version_stamp(&self, version: &WorkerVersion) -> Option<WorkerVersionStamp> {
-        let named = !version.build_id.is_empty() && self.follows(Rule::WorkerVersionInEvents);
+        let named = !version.build_id.is_empty()
+            && self.follows(Rule::WorkerVersionInEvents)
+            && self.poller_version(version).is_none();
         named.then(|| WorkerVersionStamp {
             build_id: version.build_id.clone(),
             use_versioning: version.use_versioning,

@@ -14,6 +14,39 @@ use prost_types::{DescriptorProto, FieldDescriptorProto, FileDescriptorSet};
 use std::collections::BTreeMap;
 use std::sync::LazyLock;
 
+/// The pattern of the mutations that hold no message of Temporal's API.
+macro_rules! without_messages {
+    () => {
+        Mutation::Bootstrap { .. }
+            | Mutation::SetConfig { .. }
+            | Mutation::LoadConfigFile { .. }
+            | Mutation::CreateApiKey { .. }
+            | Mutation::RevokeApiKey { .. }
+            | Mutation::DeleteNexusEndpoint { .. }
+            | Mutation::AddSearchAttributes { .. }
+            | Mutation::DeleteWorkflowExecution(_)
+            | Mutation::DeleteSlice(_)
+            | Mutation::ClaimTask(_)
+            | Mutation::ClaimQueuedTask { .. }
+            | Mutation::ReturnTask(_)
+            | Mutation::FireDue(_)
+            | Mutation::FireScheduleOnLowDisk(_)
+            | Mutation::DeliverMessage(_)
+            | Mutation::DropCall(_)
+            | Mutation::ResetStickyTaskQueue(_)
+            | Mutation::ShutdownWorker { .. }
+            | Mutation::AbandonStickyQueue(_)
+            | Mutation::QuarantineRun { .. }
+            | Mutation::ReleaseRun(_)
+            | Mutation::RaiseEngineVersion(_)
+            | Mutation::PurgeNamespace(_)
+            | Mutation::FailLostWorkflowTask { .. }
+            | Mutation::AdvanceBatchOperation { .. }
+            | Mutation::DeleteNamespace { .. }
+            | Mutation::RemoveSearchAttributes { .. }
+    };
+}
+
 /// All versions of Temporal's messages, each with the engine version that introduced it. The last
 /// one is `proto/temporal.binpb`.
 const SCHEMAS: &[(u32, &[u8])] = &[(1, steadfast_proto::TEMPORAL_DESCRIPTORS)];
@@ -78,7 +111,7 @@ impl Schema {
         M::decode(Bytes::from(known))
     }
 
-    fn strip<M: Message + Name + Default>(&self, request: &mut Proto<M>) {
+    pub(crate) fn strip<M: Message + Name + Default>(&self, request: &mut Proto<M>) {
         let known = self.decode(&request.encode_to_vec());
         *request = Proto(known.expect("what was just encoded can be decoded"));
     }
@@ -110,7 +143,13 @@ impl Schema {
             Mutation::StartActivityExecution(request) => self.strip(request),
             Mutation::RequestCancelActivityExecution(request) => self.strip(request),
             Mutation::TerminateActivityExecution(request) => self.strip(request),
+            Mutation::PauseWorkflowExecution { event, .. } => self.strip(event),
+            Mutation::UnpauseWorkflowExecution { event, .. } => self.strip(event),
             Mutation::DeleteActivityExecution(request) => self.strip(request),
+            Mutation::StartNexusOperationExecution(request) => self.strip(request),
+            Mutation::RequestCancelNexusOperationExecution(request) => self.strip(request),
+            Mutation::TerminateNexusOperationExecution(request) => self.strip(request),
+            Mutation::DeleteNexusOperationExecution(request) => self.strip(request),
             Mutation::CreateSchedule(request) => self.strip(request),
             Mutation::UpdateSchedule(request) => self.strip(request),
             Mutation::PatchSchedule(request) => self.strip(request),
@@ -125,31 +164,13 @@ impl Schema {
                     self.strip(&mut **options);
                 }
             }
-            Mutation::Bootstrap { .. }
-            | Mutation::SetConfig { .. }
-            | Mutation::LoadConfigFile { .. }
-            | Mutation::CreateApiKey { .. }
-            | Mutation::RevokeApiKey { .. }
-            | Mutation::AddSearchAttributes { .. }
-            | Mutation::DeleteWorkflowExecution(_)
-            | Mutation::DeleteSlice(_)
-            | Mutation::ClaimTask(_)
-            | Mutation::ClaimQueuedTask { .. }
-            | Mutation::ReturnTask(_)
-            | Mutation::FireDue(_)
-            | Mutation::FireScheduleOnLowDisk(_)
-            | Mutation::DeliverMessage(_)
-            | Mutation::ResetStickyTaskQueue(_)
-            | Mutation::ShutdownWorker { .. }
-            | Mutation::AbandonStickyQueue(_)
-            | Mutation::QuarantineRun { .. }
-            | Mutation::ReleaseRun(_)
-            | Mutation::RaiseEngineVersion(_)
-            | Mutation::PurgeNamespace(_)
-            | Mutation::FailLostWorkflowTask { .. }
-            | Mutation::AdvanceBatchOperation { .. }
-            | Mutation::DeleteNamespace { .. }
-            | Mutation::RemoveSearchAttributes { .. } => {}
+            Mutation::CreateNexusEndpoint(spec) | Mutation::UpdateNexusEndpoint { spec, .. } => {
+                self.strip(spec);
+            }
+            Mutation::RecordCallOutcome { outcome, .. } => outcome.strip(self),
+            Mutation::CompleteNexusOperation { completion, .. } => completion.strip(self),
+            Mutation::ChangeDeployment { change, .. } => change.strip(self),
+            without_messages!() => {}
         }
         known
     }

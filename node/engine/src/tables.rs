@@ -8,9 +8,11 @@ mod activity;
 mod activity_run;
 mod api_key;
 mod batch;
+mod callback;
 mod capacity;
 mod child;
 mod closed_queue;
+mod deployment;
 mod due;
 mod execution_count;
 mod external;
@@ -19,14 +21,19 @@ mod key;
 mod limits_in_force;
 mod meta;
 mod namespace;
+mod nexus_endpoint;
+mod nexus_operation;
+mod nexus_run;
 mod outbox;
 mod posting;
 mod quarantine;
 mod queue;
 mod queue_config;
+mod ready_call;
 mod records;
 mod request;
 mod run;
+mod run_versioning;
 mod schedule;
 mod timer;
 mod update;
@@ -37,10 +44,12 @@ pub use activity::{Activity, ActivityFields, ActivityState, PauseFields};
 pub use activity_run::{ActivityRun, EndRequest};
 pub use api_key::ApiKey;
 pub use batch::{BatchJob, BatchProgress};
+pub use callback::{Callback, CallbackState, CallbackTotals};
 pub(crate) use capacity::RECORDS_FULL;
 pub use capacity::{KEY_BYTES_MAX, RECORD_BYTES_MAX};
 pub use child::Child;
 pub use closed_queue::{ClosedQueue, RETENTION as CLOSED_QUEUE_RETENTION};
+pub use deployment::{Deployment, DeploymentRouting, DeploymentVersion, Drainage};
 pub use due::{Due, DueKind};
 pub use execution_count::Shown;
 pub use external::{External, ExternalKind};
@@ -48,6 +57,9 @@ pub use history::{BranchUse, BufferedEvent, HistoryBatch};
 pub use key::{Key, QUEUE_PREFIXES, grouping, run_prefix};
 pub use meta::{Config, Limits, Meta};
 pub use namespace::Namespace;
+pub use nexus_endpoint::{NexusEndpoint, NexusEndpointName};
+pub use nexus_operation::{NexusCall, NexusCallState, NexusCancel, NexusOperation};
+pub use nexus_run::{NexusOutcome, NexusRun};
 pub use outbox::{
     ExternalTarget, Message, MessageBody, MessageRef, RequestCancelExternal, SignalExternal,
     StartChild,
@@ -60,6 +72,7 @@ pub use run::{
     BranchPart, CloseState, LastCompletion, ParentRef, ResetPoint, RetryState, Run, RunFields,
     RunTimes, StickyQueue, WorkflowTask, WorkflowTaskKind, WorkflowTaskPhase,
 };
+pub use run_versioning::{RoutingTarget, RunVersioning};
 pub use schedule::{
     Backfill, BufferedStart, RecentAction, Schedule, ScheduleProgress, ScheduleRef,
     ScheduledWorkflow,
@@ -76,8 +89,14 @@ pub mod keys {
     pub use super::activity::{activity_by_id_key, activity_key, activity_prefix};
     pub use super::api_key::{api_key_key, api_key_prefix};
     pub use super::batch::batch_progress_key;
+    pub use super::callback::{callback_key, callback_prefix, update_callbacks_key};
     pub use super::child::{child_key, child_prefix};
     pub use super::closed_queue::{closed_queue_key, closed_queue_prefix};
+    pub use super::deployment::{
+        deployment_key, deployments_prefix, namespace_pinned_runs_prefix, pinned_run_key,
+        pinned_runs_prefix, queue_versions_key, queue_versions_prefix, version_key,
+        versions_prefix,
+    };
     pub use super::due::{due_end, due_key, due_prefix, due_time};
     pub use super::execution_count::{
         execution_count_key, execution_counts, execution_counts_prefix, type_and_status_of_count,
@@ -90,15 +109,20 @@ pub mod keys {
     pub use super::key::{execution_prefix, key_after, prefix_end, run_number_of_key};
     pub use super::meta::{SETTINGS, config_file_key, config_key, index_progress_key, meta_key};
     pub use super::namespace::{namespace_key, namespace_name_key, namespace_prefix};
+    pub use super::nexus_endpoint::{nexus_endpoint_key, nexus_endpoint_name_key};
+    pub use super::nexus_operation::{nexus_operation_key, nexus_operation_prefix};
+    pub use super::nexus_run::nexus_input_key;
     pub use super::outbox::{message_key, message_of_key, message_ref, outbox_prefix};
     pub use super::posting::{index_prefix, posting_key, postings_prefix, row_of_posting};
     pub use super::quarantine::{held_key, held_prefix, quarantine_key, quarantine_prefix};
     pub use super::queue::{
-        namespace_queues_prefix, queue_of_key, queue_prefix, queue_task_key, queues_prefix,
+        list_of_key, list_range, list_task_key, namespace_queues_prefix, queue_of_key,
+        queue_prefix, queue_task_key, queues_prefix,
     };
     pub use super::queue_config::{
         queue_config_key, queue_config_prefix, queue_configs_prefix, queue_of_config_key,
     };
+    pub use super::ready_call::{destination_prefix, ready_call_key, ready_calls_prefix};
     pub use super::request::{request_key, request_of_key, request_prefix, typed_request_key};
     pub use super::run::run_key;
     pub use super::schedule::schedule_progress_key;
@@ -107,16 +131,19 @@ pub mod keys {
     pub use super::visibility::{lists_prefix, visibility_key, visibility_prefix};
 }
 
+use crate::deployment::VersionId;
 use crate::extension::{self, Extended};
 use crate::id::RunRef;
+use crate::outgoing::ReadyCall;
 use crate::proto::Proto;
 use crate::reply::Fault;
 use bytes::Bytes;
 use prost::{DecodeError, Message as _};
 use serde::de::Error as _;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
+use steadfast_proto::temporal::common::v1::Payload;
 use steadfast_proto::temporal::taskqueue::v1::TaskQueueConfig;
 
 /// A consistent view of the state, which `apply` and the shell's reads use.
@@ -212,6 +239,30 @@ pub enum Record {
     ApiKey(Box<ApiKey>),
     /// The keys and JSON values of the file of dynamic configuration, as it was last loaded.
     ConfigFile(BTreeMap<String, String>),
+    /// An outgoing call that the leader must make.
+    ReadyCall(ReadyCall),
+    /// A worker deployment, by name.
+    Deployment(Box<Deployment>),
+    /// A version of a worker deployment.
+    DeploymentVersion(Box<DeploymentVersion>),
+    /// The versions whose workers have polled a task queue.
+    QueueVersions(BTreeSet<VersionId>),
+    /// An entry of the index of open runs that are pinned to a version.
+    PinnedRun(RunRef),
+    /// A completion callback, by its number.
+    Callback(Box<Callback>),
+    /// The numbers of the callbacks that wait for an update, by the update's id.
+    UpdateCallbacks(Vec<i64>),
+    /// A Nexus endpoint, by id.
+    NexusEndpoint(Box<NexusEndpoint>),
+    /// The id of a Nexus endpoint, by name.
+    NexusEndpointName(NexusEndpointName),
+    /// A pending Nexus operation, by scheduled event id.
+    NexusOperation(Box<NexusOperation>),
+    /// The run of a standalone Nexus operation.
+    NexusRun(Box<NexusRun>),
+    /// The input of such a run.
+    NexusInput(Proto<Payload>),
 }
 
 impl Record {
@@ -231,20 +282,32 @@ impl Record {
             | Self::UserTimer(_)
             | Self::Request(_)
             | Self::Due(_)
+            | Self::ReadyCall(_)
             | Self::Visibility(_)
             | Self::Update(_)
             | Self::OpenUpdate(_)
+            | Self::Callback(_)
+            | Self::UpdateCallbacks(_)
+            | Self::NexusEndpoint(_)
+            | Self::NexusEndpointName(_)
+            | Self::NexusOperation(_)
             | Self::Child(_)
             | Self::External(_)
             | Self::Message(_)
             | Self::BranchUse(_)
             | Self::ClosedQueue(_)
             | Self::ActivityRun(_)
+            | Self::NexusRun(_)
+            | Self::NexusInput(_)
             | Self::Schedule(_)
             | Self::ScheduleProgress(_)
             | Self::BatchJob(_)
             | Self::BatchProgress(_)
             | Self::QueueConfig(_)
+            | Self::Deployment(_)
+            | Self::DeploymentVersion(_)
+            | Self::QueueVersions(_)
+            | Self::PinnedRun(_)
             | Self::Posting
             | Self::IndexProgress(_)
             | Self::ExecutionCount(_)

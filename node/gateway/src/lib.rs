@@ -16,7 +16,10 @@ mod status;
 mod tests;
 mod to_json;
 
+pub use call::Call;
 pub use client::{Client, Stack};
+pub use from_json::from_text;
+pub use json_text::Json;
 pub use payload::Payloads;
 pub use room::{Room, discard};
 pub use status::http_code;

@@ -4,7 +4,9 @@ use super::call::Call;
 use super::status::{convert_fault, convert_refusal, convert_unavailable, invalid};
 use super::token::{self, ActivityToken};
 use super::{Api, RequiredState, validate};
+use crate::outgoing::show_blocked_callback;
 use crate::shard::{Class, View};
+use steadfast_engine::callback;
 use steadfast_engine::id::RunRef;
 use steadfast_engine::read::activity::{self, StoredActivityRun};
 use steadfast_engine::{Mutation, Reply};
@@ -21,6 +23,7 @@ pub(crate) async fn start_activity_execution(
     api.namespace(&request.namespace, RequiredState::Registered)
         .await?;
     validate::start_activity(&request, &api.limits_in(&request.namespace)?)?;
+    validate::activity_callbacks(api, &mut request)?;
     if request.request_id.is_empty() {
         request.request_id = api.uuid();
     }
@@ -106,6 +109,20 @@ pub(crate) async fn describe_activity_execution(
     let input = request
         .include_input
         .then(|| attempts.scheduled.input.clone());
+    let mut callbacks = match attempts.added.callbacks {
+        Some(_) => callback::describe::of_activity(&view, &run.run).map_err(to_status)?,
+        None => Vec::new(),
+    };
+    for info in callbacks.iter_mut().filter_map(|it| it.info.as_mut()) {
+        let (state, reason) = (&mut info.state, &mut info.blocked_reason);
+        show_blocked_callback(
+            &api.shard,
+            run.run.namespace,
+            info.callback.as_ref(),
+            state,
+            reason,
+        );
+    }
     let outcome = request.include_outcome.then(|| activity::outcome(&run));
     Ok(wire::DescribeActivityExecutionResponse {
         run_id: run.run_id.clone(),
@@ -113,7 +130,7 @@ pub(crate) async fn describe_activity_execution(
         input: input.flatten(),
         outcome: outcome.flatten(),
         long_poll_token: token::activity(&token),
-        callbacks: Vec::new(),
+        callbacks,
     })
 }
 

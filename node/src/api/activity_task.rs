@@ -3,6 +3,7 @@
 use super::answer;
 use super::call::Call;
 use super::deliver::{Delivered, deliver};
+use super::deployment::register_poller;
 use super::scaling;
 use super::status::{invalid, not_found};
 use super::token::{self, AnyTask};
@@ -12,6 +13,7 @@ use prost::Message;
 use steadfast_engine::effect::AssignedTask;
 use steadfast_engine::id::{QueueKey, TaskKind, uuid_bytes};
 use steadfast_engine::mutation::{ActivityTarget, TaskToken};
+use steadfast_engine::routing::poller_version;
 use steadfast_engine::tables::Limits;
 use steadfast_engine::{Mutation, Reply};
 use steadfast_proto::temporal::failure::v1::{Failure, ServerFailureInfo, failure::FailureInfo};
@@ -44,6 +46,12 @@ pub(crate) async fn poll_activity_task_queue(
         request.worker_version_capabilities.as_ref(),
         request.deployment_options.as_ref(),
     )?;
+    let options = (
+        request.deployment_options.as_ref(),
+        &*request.worker_instance_key,
+    );
+    let polled = (queue, TaskKind::Activity);
+    let _open = register_poller(api, &request.namespace, polled, options, deadline).await?;
     let poll = Poll {
         id: call.poll.unwrap_or_else(|| api.shard.next_poll_id()),
         queue: QueueKey {
@@ -54,11 +62,12 @@ pub(crate) async fn poll_activity_task_queue(
         sticky: false,
         identity: request.identity,
         worker,
+        has_deployment_options: request.deployment_options.is_some(),
         tasks_per_second: request
             .task_queue_metadata
             .and_then(|metadata| metadata.max_tasks_per_second),
     };
-    let polled = poll.queue.clone();
+    let (polled, version) = (poll.queue.clone(), poller_version(&poll.worker));
     let begun = Instant::now();
     match api.poll(poll, deadline).await? {
         Some(Polled::Task(AssignedTask::Activity(task))) => {
@@ -67,11 +76,12 @@ pub(crate) async fn poll_activity_task_queue(
             let times = (task.attempt_scheduled_at, task.started_at);
             let mut answer = answer::activity_task(&view, &task, true)?;
             if let Some(answer) = &mut answer {
-                answer.poller_scaling_decision = scaling::decision(&view, &polled, waited, times)?;
+                answer.poller_scaling_decision =
+                    scaling::decision(&view, polled.list(version.as_ref()), waited, times)?;
             }
             Ok(deliver(answer, Delivered { token: task.token }))
         }
-        Some(Polled::Task(AssignedTask::Workflow(_)) | Polled::Query(_)) | None => {
+        Some(Polled::Task(AssignedTask::Workflow(_)) | Polled::Direct(_)) | None => {
             Ok(Response::new(Default::default()))
         }
     }
@@ -333,10 +343,10 @@ async fn by_token(
             Ok(ActivityTarget::Token(token))
         }
         AnyTask::Task(TaskToken {
-            kind: TaskKind::Workflow,
+            kind: TaskKind::Workflow | TaskKind::Nexus,
             ..
         })
-        | AnyTask::Query(_) => Err(not_found(NOT_PENDING)),
+        | AnyTask::Direct(_) => Err(not_found(NOT_PENDING)),
     }
 }
 

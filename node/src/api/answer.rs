@@ -1,7 +1,7 @@
 //! Builds the answers of polls from the state and an assigned task.
 
 use super::status::convert_fault;
-use super::token::{self, ClusterDigest, HistoryToken, QueryToken};
+use super::token::{self, ClusterDigest, DirectToken, HistoryToken};
 use crate::shard::Shard;
 use bytes::Bytes;
 use std::collections::BTreeMap;
@@ -109,11 +109,12 @@ fn backlog_hint(tables: &dyn Tables, run: &StoredRun, shard: &Shard) -> Result<i
         kind: TaskKind::Workflow,
         name: task.queue.clone(),
     };
-    let Some(claims) = shard.as_leader(|office| office.matching.claims(&key)) else {
+    let list = key.list(run.added.queued_for.as_ref());
+    let Some(claims) = shard.as_leader(|office| office.matching.claims(list)) else {
         return Ok(0);
     };
-    let backlog =
-        queue::backlog(tables, &key, BACKLOG_HINT_MAX).map_err(|fault| convert_fault(&fault))?;
+    let backlog = queue::list_backlog(tables, list, BACKLOG_HINT_MAX)
+        .map_err(|fault| convert_fault(&fault))?;
     let unclaimed = backlog.count.saturating_sub(claims);
     Ok(i64::try_from(unclaimed).unwrap_or(i64::MAX))
 }
@@ -124,7 +125,7 @@ pub(crate) fn query_task(
     tables: &dyn Tables,
     reference: &RunRef,
     events: Events,
-    query_token: &QueryToken,
+    query_token: &DirectToken,
     query: WorkflowQuery,
 ) -> Result<Option<wire::PollWorkflowTaskQueueResponse>, Status> {
     let Some(run) = run(tables, reference).map_err(|fault| convert_fault(&fault))? else {
@@ -153,7 +154,7 @@ pub(crate) fn query_task(
         })
     });
     Ok(Some(wire::PollWorkflowTaskQueueResponse {
-        task_token: token::query(query_token),
+        task_token: token::direct(query_token),
         workflow_execution: Some(execution(&run)),
         workflow_type: Some(common::WorkflowType {
             name: run.workflow_type.clone(),

@@ -1,7 +1,7 @@
 //! Runs: start, signal, cancel, terminate, delete, describe.
 
 use super::answer::{self, Events};
-use super::status::{convert_fault, convert_refusal, invalid};
+use super::status::{convert_fault, convert_refusal};
 use super::{Api, RequiredState, validate};
 use crate::readers::Lane;
 use crate::shard::Class;
@@ -12,7 +12,7 @@ use steadfast_engine::{Mutation, Reply};
 use steadfast_proto::temporal::workflowservice::v1 as wire;
 use tonic::{Request, Status};
 
-/// A description with more pending activities and children is read on another thread.
+/// A description with more pending activities, children and callbacks is read on another thread.
 const SMALL_DESCRIPTION_MAX: u64 = 32;
 
 pub(crate) async fn start_workflow_execution(
@@ -23,6 +23,7 @@ pub(crate) async fn start_workflow_execution(
     api.namespace(&request.namespace, RequiredState::Registered)
         .await?;
     validate::start(&request, &api.limits_in(&request.namespace)?)?;
+    validate::workflow_callbacks(api, &mut request)?;
     if request.request_id.is_empty() {
         request.request_id = api.uuid();
     }
@@ -175,38 +176,6 @@ pub(crate) async fn delete_workflow_execution(
     Ok(wire::DeleteWorkflowExecutionResponse {})
 }
 
-/// Refuses to pause workflows, as Temporal does by default.
-pub(crate) async fn pause_workflow_execution(
-    api: &Api,
-    request: Request<wire::PauseWorkflowExecutionRequest>,
-) -> Result<wire::PauseWorkflowExecutionResponse, Status> {
-    let namespace = request.into_inner().namespace;
-    api.namespace(&namespace, RequiredState::Open).await?;
-    Err(Status::unimplemented(format!(
-        "workflow pause is not enabled for namespace: {namespace}"
-    )))
-}
-
-/// Finds no paused workflow, because none can be paused.
-pub(crate) async fn unpause_workflow_execution(
-    api: &Api,
-    request: Request<wire::UnpauseWorkflowExecutionRequest>,
-) -> Result<wire::UnpauseWorkflowExecutionResponse, Status> {
-    let request = request.into_inner();
-    let namespace = api
-        .namespace(&request.namespace, RequiredState::Open)
-        .await?;
-    if request.workflow_id.is_empty() {
-        let text = "Can't load workflow execution.  WorkflowId not set.";
-        return Err(invalid(text));
-    }
-    let (view, id) = (api.read().await?, &request.workflow_id);
-    resolve(&view, namespace.number, id, &request.run_id)
-        .map_err(|fault| convert_fault(&fault))?
-        .map_err(convert_refusal)?;
-    Err(Status::failed_precondition("workflow is not paused."))
-}
-
 pub(crate) async fn describe_workflow_execution(
     api: &Api,
     request: Request<wire::DescribeWorkflowExecutionRequest>,
@@ -228,10 +197,14 @@ pub(crate) async fn describe_workflow_execution(
             .unwrap_or_default(),
         None => String::new(),
     };
-    let is_small = run.pending_activities + run.pending_children <= SMALL_DESCRIPTION_MAX;
+    let callbacks = run.added.callbacks.map_or(0, |totals| totals.count);
+    let is_small =
+        run.pending_activities + run.pending_children + callbacks <= SMALL_DESCRIPTION_MAX;
     let read = move || describe::workflow_execution(&view, &run, parent_namespace_id);
-    match is_small {
-        true => read().map_err(to_status),
-        false => Ok(api.shard.readers().once(Lane::Long, read).await?),
-    }
+    let mut described = match is_small {
+        true => read().map_err(to_status)?,
+        false => api.shard.readers().once(Lane::Long, read).await?,
+    };
+    crate::outgoing::show_blocked(&api.shard, namespace.number, &mut described);
+    Ok(described)
 }

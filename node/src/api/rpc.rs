@@ -1,6 +1,6 @@
 //! The properties of an RPC, and the macro that makes rows and handlers from the table.
 
-use super::service::{ADMIN, OPERATOR, STANDARD, TEST, WORKFLOW};
+use super::service::{ADMIN, NEXUS_HTTP, OPERATOR, STANDARD, TEST, WORKFLOW};
 use crate::access::Right;
 use prost::Message;
 use std::collections::BTreeMap;
@@ -17,6 +17,8 @@ static BY_NAME: LazyLock<BTreeMap<&str, &Rpc>> =
 pub(crate) enum Service {
     Workflow,
     Operator,
+    /// The calls that the HTTP routes of Nexus become.
+    Nexus,
     Admin,
     Test,
     Health,
@@ -28,6 +30,7 @@ impl Service {
         Some(match name {
             "temporal.api.workflowservice.v1.WorkflowService" => Self::Workflow,
             "temporal.api.operatorservice.v1.OperatorService" => Self::Operator,
+            steadfast_nexus::route::SERVICE => Self::Nexus,
             "steadfast.admin.v1.AdminService" => Self::Admin,
             "temporal.api.testservice.v1.TestService" => Self::Test,
             "grpc.health.v1.Health" => Self::Health,
@@ -40,7 +43,7 @@ impl Service {
 
     pub(crate) fn is_temporal(self) -> bool {
         match self {
-            Self::Workflow | Self::Operator => true,
+            Self::Workflow | Self::Operator | Self::Nexus => true,
             Self::Admin | Self::Test | Self::Health | Self::Reflection => false,
         }
     }
@@ -52,6 +55,8 @@ pub(crate) enum Kind {
     /// The node that gets the call answers it. The leader answers all other kinds.
     Local,
     Read,
+    /// A read that may wait for a change of an execution.
+    Wait,
     /// A read that searches many executions.
     List,
     /// A read that waits for a worker.
@@ -70,7 +75,12 @@ pub(crate) enum Kind {
 impl Kind {
     /// Returns whether the call may be sent twice.
     pub(crate) fn changes_nothing(self) -> bool {
-        matches!(self, Self::Read | Self::List | Self::Query)
+        matches!(self, Self::Read | Self::Wait | Self::List | Self::Query)
+    }
+
+    /// Returns whether the duration of a call depends on more than the server.
+    pub(crate) fn may_wait(self) -> bool {
+        matches!(self, Self::Wait | Self::Poll) || self.waits_for_worker()
     }
 
     pub(crate) fn waits_for_worker(self) -> bool {
@@ -99,9 +109,13 @@ impl Rpc {
     }
 
     pub(crate) fn all() -> impl Iterator<Item = &'static Rpc> {
-        [WORKFLOW, OPERATOR, ADMIN, TEST, STANDARD]
+        [WORKFLOW, OPERATOR, NEXUS_HTTP, ADMIN, TEST, STANDARD]
             .into_iter()
             .flatten()
+    }
+
+    pub(crate) fn named(method: &str) -> Option<&'static Rpc> {
+        BY_NAME.get(method).copied()
     }
 
     /// Finds the RPC of a path. No call without a row reaches a handler.
@@ -111,10 +125,7 @@ impl Rpc {
         let Some(known) = Service::named(service) else {
             return Err(Status::unimplemented(format!("unknown service {service}")));
         };
-        let rpc = BY_NAME
-            .get(method)
-            .copied()
-            .filter(|rpc| rpc.service == known);
+        let rpc = Self::named(method).filter(|rpc| rpc.service == known);
         let unknown = || format!("unknown method {method} for service {service}");
         rpc.ok_or_else(|| Status::unimplemented(unknown()))
     }
@@ -193,6 +204,13 @@ mod tests {
         }
         assert_eq!(count, WORKFLOW.len() + OPERATOR.len());
         assert_eq!(BY_NAME.len(), Rpc::all().count(), "names are unique");
+    }
+
+    #[test]
+    fn each_poll_may_wait() {
+        for rpc in Rpc::all().filter(|rpc| rpc.name.starts_with("Poll")) {
+            assert!(rpc.kind.may_wait(), "{}", rpc.name);
+        }
     }
 
     #[test]

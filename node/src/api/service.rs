@@ -3,15 +3,15 @@
 //! RPC that is not implemented.
 
 use super::admin::AdminApi;
+use super::deployment::version;
 use super::rpc::{Kind, Rpc, Service, answered, rpcs};
-use super::unimplemented::{
-    DEPLOYMENTS, NEXUS, VERSION_RULES, VERSION_SETS, denied, namespaced, plain, tokened,
-};
+use super::unimplemented::{DEPLOYMENTS, VERSION_RULES, VERSION_SETS, denied, namespaced, plain};
 use super::{
     Api, activity_execution, activity_operations, activity_task, admin, api_key, batch, count,
-    execution, history, message, namespace, operator_service, quarantine, schedule, system,
-    task_queue, task_queue_list, test_service, update, update_with_start, visibility, worker,
-    worker_list, workflow_options, workflow_task,
+    deployment, execution, history, message, namespace, nexus_endpoint, nexus_execution,
+    nexus_task, operator_service, pause, quarantine, schedule, system, task_queue, task_queue_list,
+    test_service, update, update_with_start, visibility, worker, worker_list, workflow_options,
+    workflow_task,
 };
 use crate::access::Right;
 use std::sync::Arc;
@@ -56,16 +56,16 @@ rpcs! { WORKFLOW = Workflow, WorkflowService for Handlers in workflow, answered;
     request_cancel_workflow_execution(RequestCancelWorkflowExecutionRequest) -> RequestCancelWorkflowExecutionResponse: Write, Writer = execution::request_cancel_workflow_execution;
     reset_workflow_execution(ResetWorkflowExecutionRequest) -> ResetWorkflowExecutionResponse: Write, Writer = execution::reset_workflow_execution;
     terminate_workflow_execution(TerminateWorkflowExecutionRequest) -> TerminateWorkflowExecutionResponse: Write, Writer = execution::terminate_workflow_execution;
-    pause_workflow_execution(PauseWorkflowExecutionRequest) -> PauseWorkflowExecutionResponse: Write, Writer = execution::pause_workflow_execution;
-    unpause_workflow_execution(UnpauseWorkflowExecutionRequest) -> UnpauseWorkflowExecutionResponse: Write, Writer = execution::unpause_workflow_execution;
+    pause_workflow_execution(PauseWorkflowExecutionRequest) -> PauseWorkflowExecutionResponse: Write, Writer = pause::pause_workflow_execution;
+    unpause_workflow_execution(UnpauseWorkflowExecutionRequest) -> UnpauseWorkflowExecutionResponse: Write, Writer = pause::unpause_workflow_execution;
     delete_workflow_execution(DeleteWorkflowExecutionRequest) -> DeleteWorkflowExecutionResponse: Write, Writer = execution::delete_workflow_execution;
     describe_workflow_execution(DescribeWorkflowExecutionRequest) -> DescribeWorkflowExecutionResponse: Read, Reader = execution::describe_workflow_execution;
-    get_workflow_execution_history(GetWorkflowExecutionHistoryRequest) -> GetWorkflowExecutionHistoryResponse: Read, ReaderOrWorker = history::get_workflow_execution_history;
+    get_workflow_execution_history(GetWorkflowExecutionHistoryRequest) -> GetWorkflowExecutionHistoryResponse: Wait, ReaderOrWorker = history::get_workflow_execution_history;
     get_workflow_execution_history_reverse(GetWorkflowExecutionHistoryReverseRequest) -> GetWorkflowExecutionHistoryReverseResponse: Read, Reader = history::get_workflow_execution_history_reverse;
     query_workflow(QueryWorkflowRequest) -> QueryWorkflowResponse: Query, Reader = message::query_workflow;
     respond_query_task_completed(RespondQueryTaskCompletedRequest) -> RespondQueryTaskCompletedResponse: Report, Worker = message::respond_query_task_completed;
     update_workflow_execution(UpdateWorkflowExecutionRequest) -> UpdateWorkflowExecutionResponse: Update, Writer = update::update_workflow_execution;
-    poll_workflow_execution_update(PollWorkflowExecutionUpdateRequest) -> PollWorkflowExecutionUpdateResponse: Read, Reader = update::poll_workflow_execution_update;
+    poll_workflow_execution_update(PollWorkflowExecutionUpdateRequest) -> PollWorkflowExecutionUpdateResponse: Wait, Reader = update::poll_workflow_execution_update;
     execute_multi_operation(ExecuteMultiOperationRequest) -> ExecuteMultiOperationResponse: Update, Writer = update_with_start::execute_multi_operation;
     poll_workflow_task_queue(PollWorkflowTaskQueueRequest) -> PollWorkflowTaskQueueResponse: Poll, Worker = workflow_task::poll_workflow_task_queue;
     respond_workflow_task_completed(RespondWorkflowTaskCompletedRequest) -> RespondWorkflowTaskCompletedResponse: Report, Worker = workflow_task::respond_workflow_task_completed;
@@ -81,8 +81,8 @@ rpcs! { WORKFLOW = Workflow, WorkflowService for Handlers in workflow, answered;
     respond_activity_task_canceled(RespondActivityTaskCanceledRequest) -> RespondActivityTaskCanceledResponse: Report, Worker = activity_task::respond_activity_task_canceled;
     respond_activity_task_canceled_by_id(RespondActivityTaskCanceledByIdRequest) -> RespondActivityTaskCanceledByIdResponse: Report, Worker = activity_task::respond_activity_task_canceled_by_id;
     start_activity_execution(StartActivityExecutionRequest) -> StartActivityExecutionResponse: Write, Writer, StandaloneActivities = activity_execution::start_activity_execution;
-    describe_activity_execution(DescribeActivityExecutionRequest) -> DescribeActivityExecutionResponse: Read, Reader = activity_execution::describe_activity_execution;
-    poll_activity_execution(PollActivityExecutionRequest) -> PollActivityExecutionResponse: Read, Reader = activity_execution::poll_activity_execution;
+    describe_activity_execution(DescribeActivityExecutionRequest) -> DescribeActivityExecutionResponse: Wait, Reader = activity_execution::describe_activity_execution;
+    poll_activity_execution(PollActivityExecutionRequest) -> PollActivityExecutionResponse: Wait, Reader = activity_execution::poll_activity_execution;
     request_cancel_activity_execution(RequestCancelActivityExecutionRequest) -> RequestCancelActivityExecutionResponse: Write, Writer, StandaloneActivities = activity_execution::request_cancel_activity_execution;
     terminate_activity_execution(TerminateActivityExecutionRequest) -> TerminateActivityExecutionResponse: Write, Writer, StandaloneActivities = activity_execution::terminate_activity_execution;
     delete_activity_execution(DeleteActivityExecutionRequest) -> DeleteActivityExecutionResponse: Write, Writer, StandaloneActivities = activity_execution::delete_activity_execution;
@@ -125,24 +125,24 @@ rpcs! { WORKFLOW = Workflow, WorkflowService for Handlers in workflow, answered;
     get_search_attributes(GetSearchAttributesRequest) -> GetSearchAttributesResponse: Local, AnyRole = visibility::get_search_attributes;
     list_archived_workflow_executions(ListArchivedWorkflowExecutionsRequest) -> ListArchivedWorkflowExecutionsResponse: List, Reader = namespaced!(|request| request.page_size < i32::MAX => "Cluster is not configured for visibility archival.");
     describe_deployment(DescribeDeploymentRequest) -> DescribeDeploymentResponse: Read, Reader = namespaced!(DEPLOYMENTS);
-    describe_worker_deployment_version(DescribeWorkerDeploymentVersionRequest) -> DescribeWorkerDeploymentVersionResponse: Read, Reader = namespaced!(|request| request.deployment_version.is_none() => "deployment version cannot be empty");
+    describe_worker_deployment_version(DescribeWorkerDeploymentVersionRequest) -> DescribeWorkerDeploymentVersionResponse: Read, Reader = version::describe_worker_deployment_version;
     list_deployments(ListDeploymentsRequest) -> ListDeploymentsResponse: Read, Reader = namespaced!(DEPLOYMENTS);
     get_deployment_reachability(GetDeploymentReachabilityRequest) -> GetDeploymentReachabilityResponse: Read, Reader = namespaced!(DEPLOYMENTS);
     get_current_deployment(GetCurrentDeploymentRequest) -> GetCurrentDeploymentResponse: Read, Reader = namespaced!(DEPLOYMENTS);
     set_current_deployment(SetCurrentDeploymentRequest) -> SetCurrentDeploymentResponse: Write, Writer = namespaced!(DEPLOYMENTS);
-    set_worker_deployment_current_version(SetWorkerDeploymentCurrentVersionRequest) -> SetWorkerDeploymentCurrentVersionResponse: Write, Writer = namespaced!(|request| request.deployment_name.is_empty() => "deployment name cannot be empty");
-    describe_worker_deployment(DescribeWorkerDeploymentRequest) -> DescribeWorkerDeploymentResponse: Read, Reader = namespaced!(|request| request.deployment_name.is_empty() => "WorkerDeploymentName cannot be empty");
-    delete_worker_deployment(DeleteWorkerDeploymentRequest) -> DeleteWorkerDeploymentResponse: Write, Writer = namespaced!(|request| request.deployment_name.is_empty() => "WorkerDeploymentName cannot be empty");
-    delete_worker_deployment_version(DeleteWorkerDeploymentVersionRequest) -> DeleteWorkerDeploymentVersionResponse: Write, Writer = namespaced!(|request| request.deployment_version.is_none() => "invalid version string \"\", expected format is \"<deployment_name>.<build_id>\"");
-    set_worker_deployment_ramping_version(SetWorkerDeploymentRampingVersionRequest) -> SetWorkerDeploymentRampingVersionResponse: Write, Writer = namespaced!(|request| request.deployment_name.is_empty() => "WorkerDeploymentName cannot be empty");
-    list_worker_deployments(ListWorkerDeploymentsRequest) -> ListWorkerDeploymentsResponse: Read, Reader = namespaced!();
-    create_worker_deployment(CreateWorkerDeploymentRequest) -> CreateWorkerDeploymentResponse: Write, Writer = namespaced!(|request| request.deployment_name.is_empty() => "deployment name cannot be empty");
-    create_worker_deployment_version(CreateWorkerDeploymentVersionRequest) -> CreateWorkerDeploymentVersionResponse: Write, Writer = namespaced!();
-    update_worker_deployment_version_compute_config(UpdateWorkerDeploymentVersionComputeConfigRequest) -> UpdateWorkerDeploymentVersionComputeConfigResponse: Write, Writer = namespaced!(|request| request.deployment_version.is_none() => "deployment name cannot be empty");
-    validate_worker_deployment_version_compute_config(ValidateWorkerDeploymentVersionComputeConfigRequest) -> ValidateWorkerDeploymentVersionComputeConfigResponse: Read, Reader = namespaced!();
-    update_worker_deployment_version_metadata(UpdateWorkerDeploymentVersionMetadataRequest) -> UpdateWorkerDeploymentVersionMetadataResponse: Write, Writer = namespaced!();
-    set_worker_deployment_manager(SetWorkerDeploymentManagerRequest) -> SetWorkerDeploymentManagerResponse: Write, Writer = namespaced!(|request| request.identity.is_empty() => "Identity is required");
-    poll_nexus_task_queue(PollNexusTaskQueueRequest) -> PollNexusTaskQueueResponse: Report, Worker = namespaced!(|request| request.task_queue.is_none() => "taskQueue is not set");
+    set_worker_deployment_current_version(SetWorkerDeploymentCurrentVersionRequest) -> SetWorkerDeploymentCurrentVersionResponse: Write, Writer, WorkerDeployments = deployment::set_worker_deployment_current_version;
+    describe_worker_deployment(DescribeWorkerDeploymentRequest) -> DescribeWorkerDeploymentResponse: Read, Reader = deployment::describe_worker_deployment;
+    delete_worker_deployment(DeleteWorkerDeploymentRequest) -> DeleteWorkerDeploymentResponse: Write, Writer, WorkerDeployments = deployment::delete_worker_deployment;
+    delete_worker_deployment_version(DeleteWorkerDeploymentVersionRequest) -> DeleteWorkerDeploymentVersionResponse: Write, Writer, WorkerDeployments = version::delete_worker_deployment_version;
+    set_worker_deployment_ramping_version(SetWorkerDeploymentRampingVersionRequest) -> SetWorkerDeploymentRampingVersionResponse: Write, Writer, WorkerDeployments = deployment::set_worker_deployment_ramping_version;
+    list_worker_deployments(ListWorkerDeploymentsRequest) -> ListWorkerDeploymentsResponse: Read, Reader = deployment::list_worker_deployments;
+    create_worker_deployment(CreateWorkerDeploymentRequest) -> CreateWorkerDeploymentResponse: Write, Writer, WorkerDeployments = deployment::create_worker_deployment;
+    create_worker_deployment_version(CreateWorkerDeploymentVersionRequest) -> CreateWorkerDeploymentVersionResponse: Write, Writer, WorkerDeployments = version::create_worker_deployment_version;
+    update_worker_deployment_version_compute_config(UpdateWorkerDeploymentVersionComputeConfigRequest) -> UpdateWorkerDeploymentVersionComputeConfigResponse: Write, Writer, WorkerDeployments = version::update_worker_deployment_version_compute_config;
+    validate_worker_deployment_version_compute_config(ValidateWorkerDeploymentVersionComputeConfigRequest) -> ValidateWorkerDeploymentVersionComputeConfigResponse: Read, Reader = version::validate_worker_deployment_version_compute_config;
+    update_worker_deployment_version_metadata(UpdateWorkerDeploymentVersionMetadataRequest) -> UpdateWorkerDeploymentVersionMetadataResponse: Write, Writer, WorkerDeployments = version::update_worker_deployment_version_metadata;
+    set_worker_deployment_manager(SetWorkerDeploymentManagerRequest) -> SetWorkerDeploymentManagerResponse: Write, Writer, WorkerDeployments = deployment::set_worker_deployment_manager;
+    poll_nexus_task_queue(PollNexusTaskQueueRequest) -> PollNexusTaskQueueResponse: Poll, Worker = nexus_task::poll_nexus_task_queue;
     create_workflow_rule(CreateWorkflowRuleRequest) -> CreateWorkflowRuleResponse: Write, Writer = namespaced!("method CreateWorkflowRule not supported");
     describe_workflow_rule(DescribeWorkflowRuleRequest) -> DescribeWorkflowRuleResponse: Read, Reader = namespaced!("method DescribeWorkflowRule not supported");
     delete_workflow_rule(DeleteWorkflowRuleRequest) -> DeleteWorkflowRuleResponse: Write, Writer = namespaced!("method DeleteWorkflowRule not supported");
@@ -150,22 +150,22 @@ rpcs! { WORKFLOW = Workflow, WorkflowService for Handlers in workflow, answered;
     trigger_workflow_rule(TriggerWorkflowRuleRequest) -> TriggerWorkflowRuleResponse: Write, Writer = namespaced!("method TriggerWorkflowRule not supported");
     fetch_worker_config(FetchWorkerConfigRequest) -> FetchWorkerConfigResponse: Read, Reader = namespaced!("FetchWorkerConfig command is not enabled.");
     update_worker_config(UpdateWorkerConfigRequest) -> UpdateWorkerConfigResponse: Write, Writer = namespaced!("UpdateWorkerConfig command is not enabled.");
-    start_nexus_operation_execution(StartNexusOperationExecutionRequest) -> StartNexusOperationExecutionResponse: Write, Writer = namespaced!(NEXUS);
-    describe_nexus_operation_execution(DescribeNexusOperationExecutionRequest) -> DescribeNexusOperationExecutionResponse: Read, Reader = namespaced!(NEXUS);
-    poll_nexus_operation_execution(PollNexusOperationExecutionRequest) -> PollNexusOperationExecutionResponse: Read, Reader = namespaced!(NEXUS);
-    list_nexus_operation_executions(ListNexusOperationExecutionsRequest) -> ListNexusOperationExecutionsResponse: List, Reader = namespaced!(NEXUS);
-    count_nexus_operation_executions(CountNexusOperationExecutionsRequest) -> CountNexusOperationExecutionsResponse: List, Reader = namespaced!(NEXUS);
-    request_cancel_nexus_operation_execution(RequestCancelNexusOperationExecutionRequest) -> RequestCancelNexusOperationExecutionResponse: Write, Writer = namespaced!(NEXUS);
-    terminate_nexus_operation_execution(TerminateNexusOperationExecutionRequest) -> TerminateNexusOperationExecutionResponse: Write, Writer = namespaced!(NEXUS);
-    delete_nexus_operation_execution(DeleteNexusOperationExecutionRequest) -> DeleteNexusOperationExecutionResponse: Write, Writer = namespaced!(NEXUS);
-    poll_workflow_execution_time_skipping(PollWorkflowExecutionTimeSkippingRequest) -> PollWorkflowExecutionTimeSkippingResponse: Read, Reader = namespaced!("The Time-Skipping feature is not enabled for namespace.");
+    start_nexus_operation_execution(StartNexusOperationExecutionRequest) -> StartNexusOperationExecutionResponse: Write, Writer = nexus_execution::start_nexus_operation_execution;
+    describe_nexus_operation_execution(DescribeNexusOperationExecutionRequest) -> DescribeNexusOperationExecutionResponse: Wait, Reader = nexus_execution::describe_nexus_operation_execution;
+    poll_nexus_operation_execution(PollNexusOperationExecutionRequest) -> PollNexusOperationExecutionResponse: Wait, Reader = nexus_execution::poll_nexus_operation_execution;
+    list_nexus_operation_executions(ListNexusOperationExecutionsRequest) -> ListNexusOperationExecutionsResponse: List, Reader = visibility::list_nexus_operation_executions;
+    count_nexus_operation_executions(CountNexusOperationExecutionsRequest) -> CountNexusOperationExecutionsResponse: List, Reader = count::count_nexus_operation_executions;
+    request_cancel_nexus_operation_execution(RequestCancelNexusOperationExecutionRequest) -> RequestCancelNexusOperationExecutionResponse: Write, Writer = nexus_execution::request_cancel_nexus_operation_execution;
+    terminate_nexus_operation_execution(TerminateNexusOperationExecutionRequest) -> TerminateNexusOperationExecutionResponse: Write, Writer = nexus_execution::terminate_nexus_operation_execution;
+    delete_nexus_operation_execution(DeleteNexusOperationExecutionRequest) -> DeleteNexusOperationExecutionResponse: Write, Writer = nexus_execution::delete_nexus_operation_execution;
+    poll_workflow_execution_time_skipping(PollWorkflowExecutionTimeSkippingRequest) -> PollWorkflowExecutionTimeSkippingResponse: Wait, Reader = namespaced!("The Time-Skipping feature is not enabled for namespace.");
     update_worker_build_id_compatibility(UpdateWorkerBuildIdCompatibilityRequest) -> UpdateWorkerBuildIdCompatibilityResponse: Write, Writer = denied!(VERSION_SETS);
     get_worker_build_id_compatibility(GetWorkerBuildIdCompatibilityRequest) -> GetWorkerBuildIdCompatibilityResponse: Read, Reader = denied!(VERSION_SETS);
     update_worker_versioning_rules(UpdateWorkerVersioningRulesRequest) -> UpdateWorkerVersioningRulesResponse: Write, Writer = denied!(VERSION_RULES);
     get_worker_versioning_rules(GetWorkerVersioningRulesRequest) -> GetWorkerVersioningRulesResponse: Read, Reader = denied!(VERSION_RULES);
     get_worker_task_reachability(GetWorkerTaskReachabilityRequest) -> GetWorkerTaskReachabilityResponse: Read, Reader = denied!(VERSION_RULES);
-    respond_nexus_task_completed(RespondNexusTaskCompletedRequest) -> RespondNexusTaskCompletedResponse: Report, Worker = tokened!();
-    respond_nexus_task_failed(RespondNexusTaskFailedRequest) -> RespondNexusTaskFailedResponse: Report, Worker = tokened!();
+    respond_nexus_task_completed(RespondNexusTaskCompletedRequest) -> RespondNexusTaskCompletedResponse: Report, Worker = nexus_task::respond_nexus_task_completed;
+    respond_nexus_task_failed(RespondNexusTaskFailedRequest) -> RespondNexusTaskFailedResponse: Report, Worker = nexus_task::respond_nexus_task_failed;
 }
 
 rpcs! { OPERATOR = Operator, OperatorService for Handlers in operator, answered;
@@ -176,11 +176,11 @@ rpcs! { OPERATOR = Operator, OperatorService for Handlers in operator, answered;
     list_clusters(ListClustersRequest) -> ListClustersResponse: Read, SystemAdmin = operator_service::list_clusters;
     add_or_update_remote_cluster(AddOrUpdateRemoteClusterRequest) -> AddOrUpdateRemoteClusterResponse: Write, SystemAdmin = operator_service::add_or_update_remote_cluster;
     list_search_attributes(ListSearchAttributesRequest) -> ListSearchAttributesResponse: Read, Reader = operator_service::list_search_attributes;
-    get_nexus_endpoint(GetNexusEndpointRequest) -> GetNexusEndpointResponse: Read, SystemAdmin = plain!();
-    create_nexus_endpoint(CreateNexusEndpointRequest) -> CreateNexusEndpointResponse: Write, SystemAdmin = plain!();
-    update_nexus_endpoint(UpdateNexusEndpointRequest) -> UpdateNexusEndpointResponse: Write, SystemAdmin = plain!();
-    delete_nexus_endpoint(DeleteNexusEndpointRequest) -> DeleteNexusEndpointResponse: Write, SystemAdmin = plain!();
-    list_nexus_endpoints(ListNexusEndpointsRequest) -> ListNexusEndpointsResponse: Read, SystemAdmin = plain!();
+    get_nexus_endpoint(GetNexusEndpointRequest) -> GetNexusEndpointResponse: Read, SystemReader = nexus_endpoint::get_nexus_endpoint;
+    create_nexus_endpoint(CreateNexusEndpointRequest) -> CreateNexusEndpointResponse: Write, SystemAdmin, Nexus = nexus_endpoint::create_nexus_endpoint;
+    update_nexus_endpoint(UpdateNexusEndpointRequest) -> UpdateNexusEndpointResponse: Write, SystemAdmin, Nexus = nexus_endpoint::update_nexus_endpoint;
+    delete_nexus_endpoint(DeleteNexusEndpointRequest) -> DeleteNexusEndpointResponse: Write, SystemAdmin, Nexus = nexus_endpoint::delete_nexus_endpoint;
+    list_nexus_endpoints(ListNexusEndpointsRequest) -> ListNexusEndpointsResponse: Read, SystemReader = nexus_endpoint::list_nexus_endpoints;
 }
 
 rpcs! { ADMIN = Admin, AdminService for AdminApi in own, Response::new;
@@ -214,6 +214,22 @@ rpcs! { TEST = Test, TestService for Handlers in test, answered;
     unlock_time_skipping_with_sleep(UnlockTimeSkippingWithSleepRequest) -> SleepResponse: Local, SystemAdmin = test_service::sleep;
     get_current_time(GetCurrentTimeRequest) -> GetCurrentTimeResponse: Local, SystemAdmin = test_service::get_current_time;
 }
+
+/// The RPCs that `nexus_http.rs` answers.
+pub(super) const NEXUS_HTTP: &[Rpc] = &[
+    Rpc {
+        service: Service::Nexus,
+        name: steadfast_nexus::route::DISPATCH,
+        kind: Kind::Update,
+        right: Right::Writer,
+    },
+    Rpc {
+        service: Service::Nexus,
+        name: steadfast_nexus::route::COMPLETE,
+        kind: Kind::Write,
+        right: Right::Writer,
+    },
+];
 
 /// The RPCs that tonic answers.
 pub(super) const STANDARD: &[Rpc] = &[

@@ -8,6 +8,7 @@ use tonic::{Request, Status};
 
 /// Clients and the versions of them that the server accepts. Other clients are not checked.
 pub(crate) const SUPPORTED_CLIENTS: &[(&str, &str)] = &[
+    ("Nexus-go-sdk", "<2.0.0"),
     ("temporal-cli", "<2.0.0"),
     ("temporal-go", "<2.0.0"),
     ("temporal-java", "<2.0.0"),
@@ -38,8 +39,9 @@ pub(crate) async fn get_system_info(
             eager_workflow_start: true,
             sdk_metadata: true,
             count_group_by_execution_status: true,
-            nexus: false,
-            server_scaled_deployments: false,
+            nexus: meta.follows(Rule::Nexus),
+            // Versions keep a compute configuration. The server starts no workers.
+            server_scaled_deployments: meta.follows(Rule::WorkerDeployments),
             server_scaled_provider_cloud_run: false,
         }),
     })

@@ -3,16 +3,18 @@
 use super::answer::{self, Events};
 use super::call::Call;
 use super::deliver::{Delivered, deliver};
+use super::deployment::register_poller;
 use super::message;
 use super::scaling;
 use super::status::not_found;
 use super::token::{self, AnyTask};
 use super::{Api, RequiredState, validate};
-use crate::shard::{Class, Poll, Polled};
+use crate::shard::{Class, DirectTask, Poll, Polled};
 use std::collections::BTreeMap;
 use steadfast_engine::effect::AssignedTask;
 use steadfast_engine::id::{QueueKey, TaskKind};
 use steadfast_engine::mutation::TaskToken;
+use steadfast_engine::routing::poller_version;
 use steadfast_engine::{Mutation, Reply};
 use steadfast_proto::temporal::enums::v1::TaskQueueKind;
 use steadfast_proto::temporal::query::v1::WorkflowQuery;
@@ -42,6 +44,12 @@ pub(crate) async fn poll_workflow_task_queue(
         request.deployment_options.as_ref(),
     )?;
     let sticky = queue.kind == i32::from(TaskQueueKind::Sticky);
+    let options = (
+        request.deployment_options.as_ref(),
+        &*request.worker_instance_key,
+    );
+    let polled = (queue, TaskKind::Workflow);
+    let _open = register_poller(api, &request.namespace, polled, options, deadline).await?;
     let poll = Poll {
         id: call.poll.unwrap_or_else(|| api.shard.next_poll_id()),
         queue: QueueKey {
@@ -52,23 +60,29 @@ pub(crate) async fn poll_workflow_task_queue(
         sticky,
         identity: request.identity,
         worker,
+        has_deployment_options: request.deployment_options.is_some(),
         tasks_per_second: None,
     };
-    let polled = poll.queue.clone();
+    let (polled, version) = (poll.queue.clone(), poller_version(&poll.worker));
     let begun = Instant::now();
     match api.poll(poll, deadline).await? {
         Some(Polled::Task(AssignedTask::Workflow(task))) => {
             let times = (task.scheduled_at, task.started_at);
             let mut response = workflow_task(api, task)?;
             let waited = begun.elapsed();
-            response.get_mut().poller_scaling_decision =
-                scaling::decision(&api.shard.view(), &polled, waited, times)?;
+            response.get_mut().poller_scaling_decision = scaling::decision(
+                &api.shard.view(),
+                polled.list(version.as_ref()),
+                waited,
+                times,
+            )?;
             Ok(response)
         }
-        Some(Polled::Query(query)) => message::query_task(api, query, sticky),
-        Some(Polled::Task(AssignedTask::Activity(_))) | None => {
-            Ok(Response::new(Default::default()))
+        Some(Polled::Direct(DirectTask::Query(query, _))) => {
+            message::query_task(api, query, sticky)
         }
+        Some(Polled::Task(AssignedTask::Activity(_)) | Polled::Direct(DirectTask::Nexus(_)))
+        | None => Ok(Response::new(Default::default())),
     }
 }
 
@@ -192,10 +206,10 @@ async fn workflow_token(
             Ok(token)
         }
         AnyTask::Task(TaskToken {
-            kind: TaskKind::Activity,
+            kind: TaskKind::Activity | TaskKind::Nexus,
             ..
         })
-        | AnyTask::Query(_) => Err(not_found(TASK_NOT_FOUND)),
+        | AnyTask::Direct(_) => Err(not_found(TASK_NOT_FOUND)),
     }
 }
 

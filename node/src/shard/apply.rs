@@ -125,8 +125,10 @@ impl Machine {
                 | Effect::WorkflowTaskEnded { .. }
                 | Effect::DueAt(_)
                 | Effect::OutboxReady(_)
+                | Effect::CallReady(_)
                 | Effect::DeleteRun(_)
                 | Effect::BatchJobStarted
+                | Effect::RoutingChanged(_)
                 | Effect::ApiKeyRevoked
                 | Effect::QueueConfigChanged { .. }
                 | Effect::WorkerShutDown { .. } => None,

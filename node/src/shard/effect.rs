@@ -40,9 +40,17 @@ impl Core {
                     super::worker_polls::end_polls(self, &queues, &instance_key);
                     if let Some(office) = office {
                         office.matching.forget_poller(&queues, &identity);
+                        if let Some(queue) = queues.first() {
+                            office
+                                .version_pollers
+                                .forget_worker(queue.namespace, &instance_key);
+                        }
                     }
                 }
                 (Effect::ApiKeyRevoked, _) => self.revocations.send_replace(()),
+                (Effect::RoutingChanged(queue), Some(office)) => {
+                    office.route_direct(&|| self.view(), &queue)
+                }
                 (Effect::TaskQueued { queue }, Some(office)) => {
                     office.matching.task_queued(&queue);
                     self.request_claims(office, &queue);
@@ -51,6 +59,7 @@ impl Core {
                     office.queries.workflow_task_ended(&run);
                 }
                 (Effect::DueAt(at), Some(office)) => office.alarm.wake_if_earlier(at),
+                (Effect::CallReady(destination), Some(office)) => office.calls.wake(destination),
                 (Effect::OutboxReady(_), Some(office)) => office.outbox.wake(),
                 (Effect::QueueConfigChanged { queue }, Some(office)) => {
                     self.limit_rate(office, &queue);
@@ -63,8 +72,10 @@ impl Core {
                     | Effect::WorkflowTaskEnded { .. }
                     | Effect::DueAt(_)
                     | Effect::OutboxReady(_)
+                    | Effect::CallReady(_)
                     | Effect::DeleteRun(_)
                     | Effect::BatchJobStarted
+                    | Effect::RoutingChanged(_)
                     | Effect::QueueConfigChanged { .. },
                     None,
                 ) => {}

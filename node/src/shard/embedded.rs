@@ -138,10 +138,18 @@ impl Shard {
 }
 
 impl Core {
+    pub(crate) fn skips_time(&self) -> bool {
+        self.time_skipping.get().is_some()
+    }
+
     fn is_busy(&self, office: &Office) -> Result<bool, Fault> {
         let (_, held) = office.matching.counts();
         let is_proposing = held > 0 || !office.pending.is_empty();
-        if !office.serves() || is_proposing || office.alarm.has_deletions() {
+        if !office.serves()
+            || is_proposing
+            || office.alarm.has_deletions()
+            || office.calls.is_busy()
+        {
             return Ok(true);
         }
         // Read after the check of pending proposals, so that the view contains their changes.
@@ -154,8 +162,11 @@ impl Core {
             return Ok(true);
         }
         for queue in office.matching.waiting().1 {
-            if queue::backlog(&view, &queue, 1)?.count > 0 {
-                return Ok(true);
+            // A task for a version without a poll waits for the clock, like any task without a worker.
+            for version in office.matching.waiting_versions(&queue) {
+                if queue::list_backlog(&view, queue.list(version.as_ref()), 1)?.count > 0 {
+                    return Ok(true);
+                }
             }
         }
         Ok(false)

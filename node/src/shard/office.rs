@@ -16,10 +16,13 @@ use super::pending::Pending;
 use super::propose::Queued;
 use crate::batch::BatchJobs;
 use crate::matching::Matching;
+use crate::nexus_tasks::NexusTasks;
 use crate::outbox::Outbox;
+use crate::outgoing::Calls;
 use crate::queries::Queries;
 use crate::sizes::Sizes;
 use crate::timers::Alarm;
+use crate::version_pollers::VersionPollers;
 use crate::workers::Workers;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -40,8 +43,11 @@ pub(crate) struct Office {
     pub(crate) queries: Queries,
     pub(crate) alarm: Alarm,
     pub(crate) outbox: Outbox,
+    pub(crate) calls: Calls,
+    pub(crate) nexus_tasks: NexusTasks,
     pub(crate) batch_jobs: BatchJobs,
     pub(crate) workers: Workers,
+    pub(crate) version_pollers: VersionPollers,
     /// False while the first leader sets up the cluster. Clients must wait then.
     serves: AtomicBool,
     /// True while this node hands over the leadership. It proposes nothing new then.
@@ -65,8 +71,11 @@ impl Office {
             queries: Queries::new(id, sizes.query_bytes),
             alarm: Alarm::default(),
             outbox: Outbox::default(),
+            calls: Calls::default(),
+            nexus_tasks: NexusTasks::new(sizes.request_bytes()),
             batch_jobs: BatchJobs::default(),
             workers: Workers::new(sizes.worker_bytes),
+            version_pollers: VersionPollers::new(),
             serves: AtomicBool::new(false),
             resigning: AtomicBool::new(false),
             renewal: Notify::new(),

@@ -2,10 +2,10 @@
 
 use super::effect::token;
 use super::{Core, Office, Unavailable};
-use crate::queries::QueryTask;
+use crate::matching::DirectTask;
 use std::time::Duration;
 use steadfast_engine::effect::AssignedTask;
-use steadfast_engine::id::{PollId, QueueKey, WorkerVersion};
+use steadfast_engine::id::{PollId, QueueKey, TaskKind, WorkerVersion};
 use tokio::sync::oneshot;
 use tokio::time::{Instant, sleep_until, timeout};
 
@@ -21,6 +21,8 @@ pub struct Poll {
     pub sticky: bool,
     pub identity: String,
     pub worker: WorkerVersion,
+    /// Whether the request had deployment options. Lists of pollers show them.
+    pub has_deployment_options: bool,
     /// The worker's limit for the whole queue.
     pub tasks_per_second: Option<f64>,
 }
@@ -30,8 +32,7 @@ pub struct Poll {
 pub enum Polled {
     /// A claimed task.
     Task(AssignedTask),
-    /// A query that comes without a workflow task.
-    Query(QueryTask),
+    Direct(DirectTask),
 }
 
 /// A registered poll. If its call is dropped, its task or query goes back.
@@ -55,7 +56,10 @@ impl Core {
         let now = self.time.clock().wall();
         let answer = self.as_leader(|office| {
             let answer = office.matching.register(&poll, deadline, now)?;
-            self.request_claims(office, &poll.queue);
+            match poll.queue.kind {
+                TaskKind::Workflow | TaskKind::Activity => self.request_claims(office, &poll.queue),
+                TaskKind::Nexus => office.calls.polled(&poll.queue),
+            }
             Ok::<_, Unavailable>(answer)
         });
         let mut registered = Registered {
@@ -113,10 +117,10 @@ impl Drop for Registered<'_> {
                 self.core
                     .return_task(token(&task).clone(), "its call was dropped");
             }
-            Ok(Polled::Query(query)) => {
-                // Without an office the query has ended as well.
+            Ok(Polled::Direct(task)) => {
+                // Without an office the task has ended as well.
                 self.core
-                    .as_leader(|office| office.matching.return_query(&self.queue, query));
+                    .as_leader(|office| office.matching.return_direct(&self.queue, task));
             }
             Ok(Polled::Task(_)) | Err(_) => {}
         }

@@ -8,6 +8,7 @@ use steadfast_engine::limits::Scope;
 use steadfast_engine::read::namespace::{by_number, setting_in};
 use steadfast_engine::tables::{Changes, KEY_BYTES_MAX, RECORD_BYTES_MAX, keys::SETTINGS};
 use steadfast_engine::{Fault, Key, Record, Tables};
+use steadfast_nexus::AllowedAddresses;
 use steadfast_planted::{Bug, planted};
 use steadfast_storage::codec;
 use steadfast_storage::state::{self, DecodeError, MAX_VALUE_BYTES, StateFault};
@@ -48,6 +49,8 @@ impl state::Record for StateRecord {
             Record::HistoryBatch(batch) => 256 + batch.events.len(),
             Record::BufferedEvent(event) => 256 + event.event.len(),
             Record::Run(_) => 2_048,
+            Record::NexusRun(run) => 2_048 + run.payload_bytes(),
+            Record::NexusInput(input) => 256 + input.data.len(),
             Record::ActivityRun(run) => {
                 let outcome = run.outcome.as_ref();
                 1_024 + outcome.map_or(0, |outcome| outcome.0.encoded_len())
@@ -59,6 +62,8 @@ impl state::Record for StateRecord {
                 let request = update.request.as_ref();
                 512 + request.map_or(0, |request| request.0.encoded_len())
             }
+            Record::NexusEndpoint(endpoint) => 512 + endpoint.spec.encoded_len(),
+            Record::NexusOperation(operation) => 1_024 + operation.variable_bytes(),
             Record::Message(message) => 1_024 + message.payload_bytes(),
             Record::Activity(activity) => {
                 let details = activity.heartbeat_details.as_ref();
@@ -66,7 +71,22 @@ impl state::Record for StateRecord {
                     + activity.scheduled.encoded_len()
                     + details.map_or(0, |details| details.encoded_len())
             }
+            Record::Deployment(deployment) => 1_024 + 128 * deployment.build_ids.len(),
+            Record::DeploymentVersion(version) => {
+                let metadata = version.metadata.as_ref().map_or(0, |it| it.encoded_len());
+                let compute = version
+                    .compute_config
+                    .as_ref()
+                    .map_or(0, |it| it.encoded_len());
+                1_024 + 128 * version.queues.len() + metadata + compute
+            }
+            Record::QueueVersions(versions) => 256 * versions.len(),
+            Record::Callback(callback) => {
+                let failure = callback.update_failure.as_ref();
+                1_024 + callback.target.encoded_len() + failure.map_or(0, |it| it.encoded_len())
+            }
             Record::Child(_)
+            | Record::UpdateCallbacks(_)
             | Record::External(_)
             | Record::BatchProgress(_)
             | Record::QueueConfig(_)
@@ -76,16 +96,19 @@ impl state::Record for StateRecord {
             | Record::Namespace(_) => 1_024,
             Record::Meta(_)
             | Record::NamespaceName(_)
+            | Record::NexusEndpointName(_)
             | Record::ActivityById(_)
             | Record::UserTimer(_)
             | Record::Request(_)
             | Record::BranchUse(_)
             | Record::Due(_)
+            | Record::ReadyCall(_)
             | Record::QueueTask(_)
             | Record::Visibility(_)
             | Record::OpenUpdate(_)
             | Record::ClosedQueue(_)
             | Record::Quarantine(_)
+            | Record::PinnedRun(_)
             | Record::IndexProgress(_) => 256,
             Record::Posting | Record::ExecutionCount(_) => 0,
         };
@@ -125,6 +148,11 @@ impl View {
         let found = by_number(self, namespace)?;
         let namespace = found.as_ref().map_or("", |found| &found.name);
         setting_in(self, key, &Scope { namespace, queue })
+    }
+
+    /// Returns the addresses to which the calls of a namespace may go.
+    pub(crate) fn allowed_addresses(&self, namespace: &str) -> Result<AllowedAddresses, Fault> {
+        crate::outgoing::http::allowed_addresses(self, namespace)
     }
 
     /// Returns the index of the last log entry that the view contains; 0 before the first.

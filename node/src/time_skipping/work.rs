@@ -5,6 +5,7 @@ use crate::shard::{Shard, View};
 use std::collections::BTreeMap;
 use std::time::Duration;
 use steadfast_engine::id::QueueKey;
+use steadfast_engine::outgoing::{self, CallRef};
 use steadfast_engine::tables::keys::{activity_key, due_prefix, due_time, prefix_end, run_key};
 use steadfast_engine::tables::{ActivityState, Due, DueKind, WorkflowTaskPhase};
 use steadfast_engine::{Fault, Record, Tables, Timestamp, resume};
@@ -16,6 +17,8 @@ use tokio::time::Instant;
 const WORKER_WAIT: Duration = Duration::from_secs(10);
 /// Other work may run after this many due items.
 const PAGE: usize = 1_000;
+/// Limits the calls of one destination that a look reads. The leader makes the first ones first.
+const CALLS_MAX: usize = 100;
 
 /// The work of a node on which no workflow task runs, and no task waits for a worker.
 #[derive(Debug, Default)]
@@ -26,30 +29,51 @@ pub(super) struct Work {
     pub(super) next_due: Option<Timestamp>,
 }
 
-/// The queues with tasks, and when each was first seen with them.
+/// When the work that waits was first seen.
 #[derive(Debug, Default)]
-pub(super) struct Queues(BTreeMap<QueueKey, Instant>);
+pub(super) struct Queues {
+    with_tasks: BTreeMap<QueueKey, Instant>,
+    calls: BTreeMap<CallRef, Instant>,
+}
 
 impl Queues {
     /// Returns whether a task waits for a worker that may come.
     fn expect_worker(&mut self, shard: &Shard, view: &View) -> Result<bool, Fault> {
-        let before = std::mem::take(&mut self.0);
+        let before = std::mem::take(&mut self.with_tasks);
         let (mut expects, mut after) = (false, None);
         while let Some(queue) = resume::next_queue(view, after.as_ref())? {
             let since = before.get(&queue).copied().unwrap_or_else(Instant::now);
             let polled = shard.as_leader(|it| it.matching.polled_within(&queue, WORKER_WAIT));
             expects |= polled == Some(true) || since.elapsed() < WORKER_WAIT;
-            self.0.insert(queue.clone(), since);
+            self.with_tasks.insert(queue.clone(), since);
             after = Some(queue);
         }
         Ok(expects)
     }
+
+    /// Returns whether an outgoing call is in flight, or waits for a worker that may come.
+    fn expect_handler(&mut self, shard: &Shard, view: &View) -> Result<bool, Fault> {
+        let before = std::mem::take(&mut self.calls);
+        let mut after = None;
+        while let Some(destination) = outgoing::next_destination(view, after)? {
+            for ready in outgoing::ready_calls(view, destination, None, CALLS_MAX)? {
+                let since = before.get(&ready.call).copied();
+                self.calls
+                    .insert(ready.call, since.unwrap_or_else(Instant::now));
+            }
+            after = Some(destination);
+        }
+        let is_in_flight = shard.as_leader(|it| it.calls.counts().in_flight > 0);
+        let is_new = |since: &Instant| since.elapsed() < WORKER_WAIT;
+        Ok(is_in_flight == Some(true) || self.calls.values().any(is_new))
+    }
 }
 
-/// Returns `None` if a workflow task runs, or a task waits for a worker.
+/// Returns `None` if a workflow task runs, or a task or a call waits for a worker.
 pub(super) async fn find(shard: &Shard, queues: &mut Queues) -> Result<Option<Work>, Fault> {
     let view = shard.view();
-    if queues.expect_worker(shard, &view)? {
+    let expects_handler = queues.expect_handler(shard, &view)?;
+    if queues.expect_worker(shard, &view)? || expects_handler {
         return Ok(None);
     }
     let (mut work, mut from) = (Work::default(), due_prefix());
@@ -64,7 +88,9 @@ pub(super) async fn find(shard: &Shard, queues: &mut Queues) -> Result<Option<Wo
                 return Ok(None);
             }
             work.activities.extend(activity_start(&view, due)?);
-            if work.next_due.is_none() && due.kind != DueKind::Retention {
+            if work.next_due.is_none()
+                && !matches!(due.kind, DueKind::Retention | DueKind::Drainage(_))
+            {
                 work.next_due = due_time(key);
             }
         }

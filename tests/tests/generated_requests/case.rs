@@ -29,7 +29,19 @@ pub(crate) struct Case {
 
 impl fmt::Display for Case {
     fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(out, "{}-{}-{}.", self.rpc.name(), self.seed, self.number)
+        // The name of a deployment must not contain a dot.
+        let end = if self.rpc.is("WorkerDeployment") {
+            '_'
+        } else {
+            '.'
+        };
+        write!(
+            out,
+            "{}-{}-{}{end}",
+            self.rpc.name(),
+            self.seed,
+            self.number
+        )
     }
 }
 
@@ -56,6 +68,11 @@ impl Tally {
         self.valid_edges += other.valid_edges;
         self.slowest = other.slowest.max(std::mem::take(&mut self.slowest));
         self.refusal = self.refusal.take().or(other.refusal);
+    }
+
+    pub(crate) fn needs_newer_engine(&self) -> bool {
+        let mut refusals = self.refusal.iter();
+        refusals.any(|text| text.contains("needs engine version"))
     }
 
     pub(crate) fn is_mostly_valid(&self) -> bool {

@@ -11,7 +11,10 @@ use std::convert::Infallible;
 use steadfast_proto::temporal::command::v1::{self as command, Command, command::Attributes};
 use steadfast_proto::temporal::common::v1::{ActivityType, RetryPolicy, WorkflowExecution};
 use steadfast_proto::temporal::enums::v1::{CommandType, IndexedValueType};
-use steadfast_proto::temporal::operatorservice::v1::AddSearchAttributesRequest;
+use steadfast_proto::temporal::operatorservice::{
+    self,
+    v1::{AddSearchAttributesRequest, CreateNexusEndpointResponse},
+};
 use steadfast_proto::temporal::protocol::v1 as protocol;
 use steadfast_proto::temporal::taskqueue::v1::TaskQueue;
 use steadfast_proto::temporal::update::v1::Acceptance;
@@ -59,6 +62,9 @@ impl Scene {
 
     /// Creates what the fields of an RPC's request name.
     pub(crate) async fn create_for(&mut self, rpc: &Rpc) -> Result<(), Stop> {
+        if rpc.is("WorkerDeployment") {
+            return self.create_deployment_for(rpc).await;
+        }
         match self.random.random_range(0..8) {
             0 => self.names.id += edge::ODD,
             // Temporal keeps a part of the limit for a prefix of schedules.
@@ -73,6 +79,9 @@ impl Scene {
                 self.create_namespace().await?;
             }
         }
+        if rpc.is("NexusOperationExecution") {
+            return self.create_operation(!rpc.is("Start")).await;
+        }
         if rpc.is("Worker") {
             self.send("RecordWorkerHeartbeat").await?;
         }
@@ -81,7 +90,10 @@ impl Scene {
         if rpc.is("StartWorkflow StartActivity Create Register Multi") {
             return Ok(());
         }
-        if rpc.has("schedule_id") {
+        if rpc.is("NexusEndpoint") {
+            let created: CreateNexusEndpointResponse = self.call("CreateNexusEndpoint", ()).await?;
+            self.names.id = created.endpoint.unwrap_or_default().id;
+        } else if rpc.has("schedule_id") {
             self.send("CreateSchedule").await?;
         } else if self.names.standalone {
             self.send("StartActivityExecution").await?;
@@ -94,6 +106,28 @@ impl Scene {
             self.create_workflow().await?;
         }
         self.advance_for(rpc).await
+    }
+
+    /// Creates the endpoint that all standalone operations share, and perhaps an operation.
+    async fn create_operation(&mut self, starts: bool) -> Result<(), Stop> {
+        use steadfast_proto::temporal::nexus::v1::{self as nexus, endpoint_target as target};
+        let variant = Some(target::Variant::Worker(target::Worker {
+            namespace: "shared".to_owned(),
+            task_queue: "standalone".to_owned(),
+        }));
+        let spec = Some(nexus::EndpointSpec {
+            name: "standalone".to_owned(),
+            description: None,
+            target: Some(nexus::EndpointTarget { variant }),
+        });
+        let request = operatorservice::v1::CreateNexusEndpointRequest { spec };
+        let (rpc, request) = (&RPCS["CreateNexusEndpoint"], request.encode_to_vec());
+        // Another case may have created it.
+        unless_refused(self.caller.call(rpc, request.into(), PATIENCE).await)?;
+        match starts {
+            true => self.send("StartNexusOperationExecution").await,
+            false => Ok(()),
+        }
     }
 
     /// Brings the objects into the state that an RPC needs.
@@ -113,9 +147,18 @@ impl Scene {
                 .await?;
         } else if rpc.is("UnpauseActivity") {
             self.send("PauseActivityExecution").await?;
+        } else if rpc.is("UnpauseWorkflow") {
+            unless_refused(self.send("PauseWorkflowExecution").await)?;
         } else if rpc.is("PollWorkflowTask") {
             self.send("SignalWorkflowExecution").await?;
             self.complete(Completion::default()).await?;
+        } else if rpc.is("NexusTask") {
+            self.schedule_operation().await?;
+            if rpc.is("Respond") {
+                let task: wire::PollNexusTaskQueueResponse =
+                    self.call("PollNexusTaskQueue", ()).await?;
+                self.names.task_token = task.task_token;
+            }
         } else if rpc.is("QueryTask") {
             self.complete(Completion::default()).await?;
             let mut client = self.clone();
@@ -124,6 +167,34 @@ impl Scene {
             self.names.task_token = task.task_token;
         } else if rpc.is("WorkflowTask") {
             self.names.task_token = self.workflow_task.clone();
+        }
+        Ok(())
+    }
+
+    /// Lets the workflow call an operation whose task goes to the scene's queue.
+    async fn schedule_operation(&mut self) -> Result<(), Stop> {
+        let created: CreateNexusEndpointResponse = self.call("CreateNexusEndpoint", ()).await?;
+        let spec = created.endpoint.and_then(|endpoint| endpoint.spec);
+        let attributes = command::ScheduleNexusOperationCommandAttributes {
+            endpoint: spec.unwrap_or_default().name,
+            service: "service".to_owned(),
+            operation: "operation".to_owned(),
+            ..Default::default()
+        };
+        let attributes = Attributes::ScheduleNexusOperationCommandAttributes(attributes);
+        let commands = vec![command(CommandType::ScheduleNexusOperation, attributes)];
+        self.complete_and_hold(commands, Vec::new()).await.map(drop)
+    }
+
+    /// Each deployment has its own namespace, which can hold only 100 of them.
+    async fn create_deployment_for(&mut self, rpc: &Rpc) -> Result<(), Stop> {
+        self.names.namespace = self.names.id.clone();
+        self.send("RegisterNamespace").await?;
+        if rpc.name() != "CreateWorkerDeployment" {
+            self.send("CreateWorkerDeployment").await?;
+        }
+        if rpc.is("Version List") && !rpc.is("Create") {
+            self.send("CreateWorkerDeploymentVersion").await?;
         }
         Ok(())
     }

@@ -27,7 +27,8 @@ pub(crate) enum Usual {
 const RULES: &[(Usual, &str)] = &[
     (
         Usual::Unset,
-        "next_page_token long_poll_token conflict_token first_execution_run_id namespace_id \
+        "EndpointTarget.external ListNexusEndpointsRequest.name \
+         next_page_token long_poll_token conflict_token first_execution_run_id namespace_id \
          DescribeNamespaceRequest.id clusters active_cluster_name is_global_namespace \
          history_archival_uri visibility_archival_uri replication_config delete_bad_binary \
          promote_namespace custom_search_attribute_aliases cron_schedule workflow_start_delay \
@@ -40,9 +41,11 @@ const RULES: &[(Usual, &str)] = &[
          request_cancel_nexus_operation_command_attributes cancel_activities_operation \
          terminate_activities_operation delete_activities_operation",
     ),
+    (Usual::Text("temporal://system"), "Nexus.url"),
     (
         Usual::Required,
-        "execution workflow_execution executions workflow_type activity_type task_queue request \
+        "EndpointSpec.target DeleteNexusEndpointRequest.version \
+         execution workflow_execution executions workflow_type activity_type task_queue request \
          meta Request.input update_ref wait_policy QueryWorkflowRequest.query schedule spec action \
          patch interval activity_options update_mask workflow_execution_options options commands \
          failure body outcome accepted_request rejected_request metadata value fields operations \
@@ -53,17 +56,43 @@ const RULES: &[(Usual, &str)] = &[
     ),
     (
         Usual::Fresh,
-        "request_id key Message.id StartTimerCommandAttributes.timer_id Meta.update_id \
+        "EndpointSpec.name request_id key Message.id StartTimerCommandAttributes.timer_id Meta.update_id \
          ScheduleActivityTaskCommandAttributes.activity_id protocol_instance_id build_id \
          StartChildWorkflowExecutionCommandAttributes.workflow_id fairness_key binary_checksum \
          NewWorkflowExecutionInfo.workflow_id sticky_task_queue unset_fairness_weight_overrides",
     ),
+    (
+        Usual::Unset,
+        "RespondNexusTaskFailedRequest.failure Failure.details \
+         PollNexusTaskQueueRequest.worker_version_capabilities",
+    ),
+    (
+        Usual::Required,
+        "RespondNexusTaskFailedRequest.error RespondNexusTaskCompletedRequest.response",
+    ),
+    (
+        Usual::Unset,
+        "DescribeWorkerDeploymentVersionRequest.version DeleteWorkerDeploymentVersionRequest.version \
+         SetWorkerDeploymentCurrentVersionRequest.version SetWorkerDeploymentRampingVersionRequest.version \
+         UpdateWorkerDeploymentVersionMetadataRequest.version CreateWorkerDeploymentVersionRequest.compute_config",
+    ),
+    (
+        Usual::Required,
+        "deployment_version upsert_entries scaling_group provider",
+    ),
+    (
+        Usual::Live,
+        "WorkerDeploymentVersion.build_id SetWorkerDeploymentCurrentVersionRequest.build_id \
+         SetWorkerDeploymentRampingVersionRequest.build_id ComputeConfigScalingGroupsEntry.key",
+    ),
+    (Usual::Unset, "ComputeConfigScalingGroupUpdate.update_mask"),
     (Usual::Namespace, "namespace"),
     (Usual::RunId, "run_id"),
     (Usual::TaskToken, "task_token"),
     (
         Usual::Number(1),
-        "return_new_workflow_task force_create_new_workflow_task match_all completed_type \
+        "UpdateNexusEndpointRequest.version \
+         return_new_workflow_task force_create_new_workflow_task match_all completed_type \
          result_type Range.* phase jitter initial_interval next_retry_delay Execution.type",
     ),
     (
@@ -76,6 +105,11 @@ const RULES: &[(Usual, &str)] = &[
         "workflow_task_finish_event_id workflow_task_id",
     ),
     (Usual::Number(5), "scheduled_event_id"),
+    // No worker handles a standalone operation, so a poll for its end waits this long.
+    (
+        Usual::Number(8),
+        "StartNexusOperationExecutionRequest.schedule_to_close_timeout",
+    ),
     (Usual::Number(TIME + DURATION), "end_time latest_time"),
     (Usual::Number(TIME), "start_time"),
     (Usual::Text("encoding"), "MetadataEntry.key"),
@@ -87,6 +121,14 @@ const RULES: &[(Usual, &str)] = &[
     ),
     (Usual::Text(""), "query"),
     (Usual::Text("job"), "job_id"),
+    (
+        Usual::Unset,
+        "StartNexusOperationExecutionRequest.on_conflict_options",
+    ),
+    (
+        Usual::Text("standalone"),
+        "StartNexusOperationExecutionRequest.endpoint",
+    ),
     (Usual::Text("priority"), "paths"),
     (Usual::Text("0 12 * * *"), "cron_string"),
     (Usual::Text("Europe/Berlin"), "timezone_name"),

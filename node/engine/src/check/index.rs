@@ -3,14 +3,13 @@
 use super::{Report, for_each};
 use crate::execution::activity::timeout::expected_due_items;
 use crate::id::{ExecutionKind, RunRef, TaskKind};
+use crate::nexus::stored;
 use crate::reply::Fault;
 use crate::tables::keys::{
     activity_key, due_prefix, due_time, namespace_key, namespace_name_key, namespace_prefix,
     queue_of_key, queues_prefix, timer_key, visibility_key,
 };
-use crate::tables::{
-    ActivityState, Due, DueKind, Meta, QueueTask, Record, Run, Tables, WorkflowTaskPhase, keys,
-};
+use crate::tables::{ActivityState, Due, DueKind, Meta, QueueTask, Record, Run, Tables, keys};
 use crate::task_queue::parts_of_number;
 use crate::time::Timestamp;
 use std::collections::{BTreeMap, BTreeSet};
@@ -59,12 +58,9 @@ fn check_queues(
         };
         let is_current = match kind {
             TaskKind::Workflow => run.workflow_task.as_ref().is_some_and(|task| {
-                let queued = match task.phase {
-                    WorkflowTaskPhase::Scheduled { task } => task,
-                    WorkflowTaskPhase::Started { .. } => task.returned,
-                };
-                queued == sequence && i64::try_from(task.number) == Ok(entry.subject)
+                task.queued_number() == sequence && i64::try_from(task.number) == Ok(entry.subject)
             }),
+            TaskKind::Nexus => false,
             TaskKind::Activity => {
                 match tables
                     .get(&activity_key(&entry.run, entry.subject))?
@@ -152,6 +148,10 @@ fn is_due_item_current(
         | DueKind::WorkflowTaskStartToClose { task: number } => {
             task.is_some_and(|task| task.number == *number)
         }
+        DueKind::NexusTimeout { scheduled_event_id } => {
+            stored::get(tables, &run.run, *scheduled_event_id)?
+                .is_some_and(|operation| operation.due_items().contains(&(at, kind.clone())))
+        }
         DueKind::FirstWorkflowTask => run.first_task_pending,
         DueKind::RunTimeout => run.times.run_expires_at == at,
         DueKind::ExecutionTimeout => run.times.execution_expires_at == at,
@@ -160,8 +160,12 @@ fn is_due_item_current(
         | DueKind::ScheduledWorkflowClosed { .. }
         | DueKind::NamespaceDeletion { .. }
         | DueKind::SearchIndex
+        | DueKind::RouteTasks(_)
+        | DueKind::Drainage(_)
         | DueKind::RepairAll { .. } => false,
-        DueKind::Repair { .. } => true,
+        DueKind::RouteActivities { .. } => true,
+        // The retry of a call that has ended is dropped when its time comes.
+        DueKind::Repair { .. } | DueKind::CallRetry { .. } => true,
     })
 }
 

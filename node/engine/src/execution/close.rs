@@ -31,6 +31,7 @@ impl Execution<'_, '_> {
     pub fn close(&mut self, closing: Closing) -> Result<(), Fault> {
         assert!(self.is_open(), "a run closes once");
         self.end_task();
+        self.end_versioning();
         self.drop_buffered()?;
         self.send_close_messages(&closing.event.attributes, &closing.new_execution_run_id)?;
         if closing.new_execution_run_id.is_empty() && !self.leaves_schedule {
@@ -49,6 +50,8 @@ impl Execution<'_, '_> {
             self.run.first_task_pending = false;
         }
         self.disarm_timers()?;
+        self.schedule_callbacks()?;
+        self.disarm_nexus_operations()?;
         self.run.sticky = None;
         self.run.status = closing.status.into();
         self.run.close = Some(CloseState {

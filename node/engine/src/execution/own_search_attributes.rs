@@ -1,5 +1,5 @@
 //! Search attributes that the server itself sets: the builds of the workers of a run, repeated
-//! failures of its workflow tasks, and the types of its paused activities.
+//! failures of its workflow tasks, its pause, and the types of its paused activities.
 
 use super::Execution;
 use crate::proto::{Proto, keyword_list_payload};
@@ -8,9 +8,9 @@ use crate::rules::Rule;
 use crate::tables::{Activity, Record, Records, keys, wrong_record};
 use std::collections::BTreeMap;
 
-const BUILD_IDS: &str = "BuildIds";
+pub(super) const BUILD_IDS: &str = "BuildIds";
 const BINARY_CHECKSUMS: &str = "BinaryChecksums";
-const UNVERSIONED: &str = "unversioned";
+pub(super) const UNVERSIONED: &str = "unversioned";
 /// Limits the listed builds. The oldest build makes room for a new one.
 const BUILDS_MAX: usize = 20;
 
@@ -27,7 +27,7 @@ pub(crate) fn is_set_by_server(name: &str) -> bool {
 impl Execution<'_, '_> {
     /// Adds the build of a worker that completed a workflow task without versioning.
     pub(crate) fn note_build_id(&mut self, build_id: Option<&str>) {
-        let mut builds = self.build_ids();
+        let mut builds = self.keyword_list(BUILD_IDS);
         let before = builds.len();
         let keeps_newest = self.set.follows(Rule::NewestBuildIds);
         let mut note = |build: String| {
@@ -48,8 +48,8 @@ impl Execution<'_, '_> {
         }
     }
 
-    fn build_ids(&self) -> Vec<String> {
-        let known = self.run.search_attributes.get(BUILD_IDS);
+    pub(super) fn keyword_list(&self, name: &str) -> Vec<String> {
+        let known = self.run.search_attributes.get(name);
         known
             .and_then(|payload| serde_json::from_slice(&payload.data).ok())
             .unwrap_or_default()
@@ -94,7 +94,7 @@ impl Execution<'_, '_> {
         self.run.added.problem.clear();
     }
 
-    /// Updates the search attribute that lists the types of paused activities.
+    /// Updates the search attribute that lists the pause of the workflow and the types of paused activities.
     pub(crate) fn note_paused_activities(&mut self) -> Result<(), Fault> {
         let prefix = keys::activity_prefix(&self.run.run);
         let mut types = BTreeMap::new();
@@ -133,11 +133,20 @@ impl Execution<'_, '_> {
     }
 
     fn set_pause_info(&mut self, types: &BTreeMap<String, usize>) {
-        if types.is_empty() {
+        let mut entries = Vec::new();
+        if let Some(pause) = &self.run.added.pause {
+            entries.push(format!("Workflow:{}", self.run.run.id));
+            entries.extend((!pause.reason.is_empty()).then(|| format!("Reason:{}", pause.reason)));
+        }
+        entries.extend(
+            types
+                .keys()
+                .map(|name| format!("property:activityType={name}")),
+        );
+        if entries.is_empty() {
             self.run.search_attributes.remove(PAUSE_INFO);
         } else {
-            let entry = |name| format!("property:activityType={name}");
-            self.set_keyword_list(PAUSE_INFO, &types.keys().map(entry).collect::<Vec<_>>());
+            self.set_keyword_list(PAUSE_INFO, &entries);
         }
     }
 

@@ -4,6 +4,7 @@
 //! Pending activities restart at attempt 1, and their time-outs count from now. Pending timers keep
 //! their time. The pending workflow task fails.
 
+mod nexus;
 mod others;
 mod reapply;
 mod replay;
@@ -82,8 +83,12 @@ impl<'set, 'tables> Execution<'set, 'tables> {
         execution.fail_pending_task(fork, &pending)?;
         execution.restore_activities(fork, pending.activities)?;
         execution.restore_timers(pending.timers)?;
+        execution.restore_nexus_operations(pending.operations)?;
         execution.restore_children(&pending.others)?;
         execution.reapply(base, last, &fork.reapply)?;
+        if execution.has_too_many_callbacks() {
+            return Err(reset_too_large());
+        }
         execution.resend_unanswered_requests(pending.others)?;
         Ok(execution)
     }
@@ -143,7 +148,9 @@ impl<'set, 'tables> Execution<'set, 'tables> {
         let times = run.times;
         let mut execution = Self::new(set, run)?;
         execution.is_new = true;
+        execution.begin_versioning()?;
         execution.record_branch_uses();
+        execution.add_callbacks(&opening.request_id, &opening.started.completion_callbacks);
         execution.remember_request(&opening.request_id, EventType::WorkflowExecutionStarted, 1);
         if times.run_expires_at != Timestamp(0) {
             execution.add_due(times.run_expires_at, DueKind::RunTimeout);

@@ -1,6 +1,9 @@
 //! The table of all keys that this program uses: how far each can be constrained, and which values it
 //! accepts. The scopes are Temporal's.
 
+use super::callback::CallbackKey;
+use super::deployment::DeploymentKey;
+use super::nexus::NexusKey;
 use super::older::{check_new_value, set_limit};
 use super::resolved::NamespaceLimits;
 use super::value::{self, Expected};
@@ -24,15 +27,27 @@ pub(super) enum Kind {
     NeverZero,
     /// A rate limit, which the shell enforces.
     Rate,
+    /// A duration, which its user reads with `span_setting`.
+    Duration,
     MutationBudget,
     ReuseInterval,
     BacklogAge,
     RetentionMin,
+    WorkflowPause,
+    Callback(CallbackKey),
     ActivityRetry,
     WorkflowRetry,
     AttributeCount,
+    Nexus(NexusKey),
     AttributeBytes,
     AllAttributesBytes,
+    Deployment(DeploymentKey),
+    /// A list of patterns for the addresses of outgoing calls.
+    Addresses,
+    /// A list of texts.
+    Texts,
+    Text,
+    Switch,
 }
 
 #[derive(Debug, Clone, Copy)]
@@ -43,9 +58,9 @@ pub(super) struct UsedKey {
 }
 
 macro_rules! keys {
-    ($($reach:ident $kind:ident $name:expr;)*) => {
+    ($($reach:ident $kind:ident $name:expr $(=> $part:expr)?;)*) => {
         pub(super) const KEYS: &[UsedKey] = &[
-            $(UsedKey { name: $name, reach: Reach::$reach, kind: Kind::$kind },)*
+            $(UsedKey { name: $name, reach: Reach::$reach, kind: Kind::$kind $(($part))? },)*
         ];
     };
 }
@@ -81,10 +96,45 @@ keys! {
     Cluster RetentionMin "system.namespaceMinRetentionLocal";
     TaskQueue BacklogAge "matching.backlogNegligibleAge";
     TaskQueue Plain "matching.enableFairness";
+    Namespace Deployment "system.enableDeploymentVersions" => DeploymentKey::Enabled;
+    Namespace Deployment "history.enableVersionReactivationSignals" => DeploymentKey::Reactivates;
+    Namespace Deployment "system.enableSendTargetVersionChanged" => DeploymentKey::SendsTargetChange;
+    Namespace Deployment "matching.maxDeployments" => DeploymentKey::Deployments;
+    Namespace Deployment "matching.maxVersionsInDeployment" => DeploymentKey::Versions;
+    Namespace Deployment "matching.maxTaskQueuesInDeploymentVersion" => DeploymentKey::QueuesInVersion;
+    Namespace Deployment "matching.maxVersionsInTaskQueue" => DeploymentKey::VersionsInQueue;
+    Namespace Deployment "matching.wv.VersionDrainageStatusVisibilityGracePeriod" => DeploymentKey::DrainageGrace;
+    Namespace Deployment "matching.wv.VersionDrainageStatusRefreshInterval" => DeploymentKey::DrainageInterval;
+    Namespace Deployment "matching.PollerHistoryTTL" => DeploymentKey::PollerRetention;
     Namespace Plain "worker.batcherRPS";
+    Namespace Callback "callback.maxPerExecution" => CallbackKey::Count;
+    Namespace Callback "system.maxCallbacksPerUpdateID" => CallbackKey::PerUpdate;
+    Namespace Callback "frontend.callbackURLMaxLength" => CallbackKey::UrlBytes;
+    Namespace Callback "frontend.callbackHeaderMaxLength" => CallbackKey::HeaderBytes;
+    Namespace Callback "history.enableUpdateCallbacks" => CallbackKey::OnUpdates;
+    Namespace Callback "activity.enableCallbacks" => CallbackKey::OnActivities;
+    Namespace WorkflowPause "frontend.WorkflowPauseEnabled";
     Namespace AttributeCount "frontend.searchAttributesNumberOfKeysLimit";
     Namespace AttributeBytes "frontend.searchAttributesSizeOfValueLimit";
     Namespace AllAttributesBytes "frontend.searchAttributesTotalSizeLimit";
+    Namespace Addresses "callback.allowedAddresses";
+    Namespace Addresses "component.callbacks.allowedAddresses";
+    Cluster Text "component.nexusoperations.callback.endpoint.template";
+    Cluster Texts "frontend.nexusRequestHeadersBlacklist";
+    Namespace Nexus "component.nexusoperations.limit.operation.concurrency" => NexusKey::Pending;
+    Namespace Nexus "component.nexusoperations.limit.service.name.length" => NexusKey::Service;
+    Namespace Nexus "component.nexusoperations.limit.operation.name.length" => NexusKey::Operation;
+    Namespace Nexus "component.nexusoperations.limit.operation.token.length" => NexusKey::Token;
+    Namespace Nexus "component.nexusoperations.limit.header.size" => NexusKey::Header;
+    Cluster Nexus "component.nexusoperations.disallowedHeaders" => NexusKey::ReservedHeaders;
+    Namespace Nexus "component.nexusoperations.limit.scheduleToCloseTimeout" => NexusKey::ScheduleToClose;
+    Namespace Nexus "component.nexusoperations.limit.request.timeout.min" => NexusKey::CallTime;
+    Cluster Nexus "component.nexusoperations.recordCancelRequestCompletionEvents" => NexusKey::CancelEvents;
+    Cluster Nexus "frontend.allowDeleteNamespaceIfNexusEndpointTarget" => NexusKey::DeleteTargets;
+    Cluster Nexus "limit.endpointNameMaxLength" => NexusKey::EndpointName;
+    Cluster Nexus "limit.endpointExternalURLMaxLength" => NexusKey::EndpointUrl;
+    Cluster Nexus "limit.endpointDescriptionMaxSize" => NexusKey::EndpointDescription;
+    Namespace Switch "nexusoperation.enableStandalone";
     Cluster Rate "frontend.rps";
     Cluster Rate "frontend.globalRPS";
     Namespace Rate "frontend.namespaceRPS";
@@ -95,6 +145,15 @@ keys! {
     Namespace Rate "frontend.namespaceBurstRatio.visibility";
     Namespace Rate "frontend.namespaceCount";
     Namespace Rate "frontend.globalNamespaceCount";
+    Cluster Duration "component.nexusoperations.retryPolicy.initialInterval";
+    Cluster Duration "component.nexusoperations.retryPolicy.maxInterval";
+    Namespace Duration "component.nexusoperations.request.timeout";
+    Cluster Duration "component.callbacks.retryPolicy.initialInterval";
+    Cluster Duration "component.callbacks.retryPolicy.maxInterval";
+    Namespace Duration "component.callbacks.request.timeout";
+    Cluster Duration "callback.retryPolicy.initialInterval";
+    Cluster Duration "callback.retryPolicy.maxInterval";
+    Namespace Duration "callback.request.timeout";
 }
 
 impl UsedKey {
@@ -121,12 +180,21 @@ impl UsedKey {
                 set_limit(&mut limits.plain, &lower, value)?;
             }
             Kind::Rate => value::check_rate(value)?,
+            Kind::Deployment(key) => key.set(&mut limits.deployments, value)?,
+            Kind::Duration => value::span(value).map(drop)?,
             Kind::MutationBudget => limits.mutation_steps = value::mutation_steps(value)?,
             Kind::ReuseInterval => limits.plain.workflow_id_reuse_interval = value::span(value)?,
             Kind::BacklogAge => limits.plain.backlog_negligible_age = value::span(value)?,
             Kind::RetentionMin => limits.retention_min = value::span(value)?,
+            Kind::Callback(key) => key.set(&mut limits.callbacks, value)?,
+            Kind::Nexus(key) => limits.nexus.set(key, value)?,
+            Kind::WorkflowPause => limits.allows_pause = value.as_bool().ok_or("true or false")?,
             Kind::ActivityRetry => limits.activity_retry = value::retry_defaults(value)?,
             Kind::WorkflowRetry => limits.workflow_retry = value::retry_defaults(value)?,
+            Kind::Addresses => value::check_addresses(value)?,
+            Kind::Texts => value::check_texts(value)?,
+            Kind::Switch => value.as_bool().map(drop).ok_or("true or false")?,
+            Kind::Text => value.as_str().map(drop).ok_or("a text")?,
             Kind::AttributeCount => attributes.count_max = value::attribute_count(value)?,
             Kind::AttributeBytes => attributes.value_bytes_max = value::attribute_bytes(value)?,
             Kind::AllAttributesBytes => {

@@ -4,8 +4,11 @@
 use super::Scope;
 use super::entries::{self, Entries};
 use super::keys::{Kind, UsedKey};
+use super::nexus::NexusLimits;
 use super::value;
 use crate::budget::MUTATION_STEPS;
+use crate::callback::CallbackLimits;
+use crate::deployment::DeploymentSettings;
 use crate::namespace::RETENTION_MIN;
 use crate::retry::RetryDefaults;
 use crate::search_attribute::SearchAttributeLimits;
@@ -21,22 +24,31 @@ use std::sync::Arc;
 pub(crate) struct NamespaceLimits {
     /// The limits that all engine versions have.
     pub(crate) plain: Limits,
+    pub(crate) callbacks: CallbackLimits,
+    /// Whether operators can pause workflows.
+    pub(crate) allows_pause: bool,
     pub(crate) activity_retry: RetryDefaults,
     pub(crate) workflow_retry: RetryDefaults,
     pub(crate) search_attributes: SearchAttributeLimits,
     pub(crate) retention_min: Span,
+    pub(crate) nexus: NexusLimits,
     pub(crate) mutation_steps: u64,
+    pub(crate) deployments: DeploymentSettings,
 }
 
 impl Default for NamespaceLimits {
     fn default() -> Self {
         Self {
             plain: Limits::default(),
+            callbacks: CallbackLimits::default(),
+            allows_pause: false,
             activity_retry: RetryDefaults::default(),
             workflow_retry: RetryDefaults::default(),
             search_attributes: SearchAttributeLimits::default(),
             retention_min: RETENTION_MIN,
+            nexus: NexusLimits::default(),
             mutation_steps: MUTATION_STEPS,
+            deployments: DeploymentSettings::default(),
         }
     }
 }

@@ -7,14 +7,18 @@ use super::handler::{Handler, Source};
 use super::target;
 use crate::activity_execution::ActivityExecution;
 use crate::batch;
+use crate::deployment;
 use crate::execution::{Execution, activity};
 use crate::id::{ExecutionKind, QueueKey, RunRef};
 use crate::namespace;
+use crate::nexus;
+use crate::outgoing::{self, CallRef};
 use crate::owner::{AnyOwner, Owner};
 use crate::quarantine;
 use crate::read;
 use crate::repair;
 use crate::reply::{Fault, Refusal, Reply, Stop};
+use crate::routing;
 use crate::rules::Rule;
 use crate::schedule::{self, Disk};
 use crate::tables::{Due, DueKind, Key, Record, Tables, WriteSet, keys, wrong_record};
@@ -40,7 +44,9 @@ impl FireDue<'_> {
         // The release of a quarantined execution derives its other items again.
         if matches!(
             due.kind,
-            DueKind::Retention | DueKind::ScheduledWorkflowClosed { .. }
+            DueKind::Retention
+                | DueKind::ScheduledWorkflowClosed { .. }
+                | DueKind::CallRetry { .. }
         ) && set.follows(Rule::QuarantineRelease)
             && quarantine::contains(set, &due.run)?
         {
@@ -56,12 +62,26 @@ impl FireDue<'_> {
         set.delete(key.clone());
         if let DueKind::NamespaceDeletion { delete_after } = due.kind {
             namespace::deletion::fire(set, due.run.namespace, delete_after)?;
+        } else if let DueKind::Drainage(version) = &due.kind {
+            deployment::check_drainage(set, due.run.namespace, version)?;
         } else if due.kind == DueKind::SearchIndex {
             visibility::continue_index(set)?;
+        } else if let DueKind::RouteTasks(tasks) = due.kind {
+            routing::backlog::route(set, tasks)?;
         } else if let DueKind::Repair { from } = due.kind {
             repair::one(set, &due.run, from)?;
         } else if let DueKind::RepairAll { from } = due.kind {
             repair::all(set, from)?;
+        } else if let DueKind::CallRetry {
+            kind,
+            subject,
+            attempt,
+        } = due.kind
+        {
+            let run = due.run;
+            outgoing::retry_due(set, &CallRef { run, kind, subject }, attempt)?;
+        } else if let DueKind::NexusTimeout { scheduled_event_id } = due.kind {
+            nexus::operation::time_out(set, &due.run, scheduled_event_id)?;
         } else if due.run.kind == ExecutionKind::Schedule {
             schedule::fire(set, due, disk)?;
         } else {
@@ -99,6 +119,7 @@ impl Handler for FireDue<'_> {
                 scheduled_event_id, ..
             } => target::activity_queue(tables, &due.run, scheduled_event_id),
             DueKind::UserTimer { .. }
+            | DueKind::NexusTimeout { .. }
             | DueKind::ActivityScheduleToStart { .. }
             | DueKind::ActivityScheduleToClose { .. }
             | DueKind::ActivityStartToClose { .. }
@@ -116,6 +137,10 @@ impl Handler for FireDue<'_> {
             DueKind::Retention
             | DueKind::NamespaceDeletion { .. }
             | DueKind::SearchIndex
+            | DueKind::RouteTasks(_)
+            | DueKind::RouteActivities { .. }
+            | DueKind::Drainage(_)
+            | DueKind::CallRetry { .. }
             | DueKind::Repair { .. }
             | DueKind::RepairAll { .. } => Ok(Vec::new()),
         }
@@ -126,6 +151,7 @@ impl Handler for FireDue<'_> {
 fn fire_retention(set: &mut WriteSet<'_>, run: &RunRef) -> Result<bool, Fault> {
     match run.kind {
         ExecutionKind::Workflow => super::delete_workflow_execution::fire_retention(set, run),
+        ExecutionKind::NexusOperation => crate::nexus_execution::delete(set, run).map(|()| false),
         ExecutionKind::Schedule => {
             set.delete(keys::run_key(run));
             Ok(false)
@@ -163,6 +189,11 @@ fn fire(mut execution: Execution<'_, '_>, key: &Key, due: Due) -> Result<(), Fau
         DueKind::WorkflowTaskStartToClose { task } => {
             workflow::time_out_started_task(execution, task)
         }
+        DueKind::RouteActivities { from } => {
+            activity::route_all_again(&mut execution, from)?;
+            execution.store();
+            Ok(())
+        }
         DueKind::FirstWorkflowTask => workflow::schedule_first_task(execution),
         DueKind::RunTimeout | DueKind::ExecutionTimeout => workflow::time_out_run(execution),
         DueKind::ActivityScheduleToStart { .. }
@@ -180,7 +211,11 @@ fn fire(mut execution: Execution<'_, '_>, key: &Key, due: Due) -> Result<(), Fau
         | DueKind::ScheduledWorkflowClosed { .. }
         | DueKind::NamespaceDeletion { .. }
         | DueKind::SearchIndex
+        | DueKind::RouteTasks(_)
+        | DueKind::Drainage(_)
+        | DueKind::CallRetry { .. }
         | DueKind::Repair { .. }
+        | DueKind::NexusTimeout { .. }
         | DueKind::RepairAll { .. } => Ok(()),
     }
 }

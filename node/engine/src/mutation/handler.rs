@@ -6,6 +6,7 @@
 use super::Mutation;
 use crate::id::{QueueKey, RunRef};
 use crate::reply::{Fault, Refusal, Reply, Stop};
+use crate::routing;
 use crate::rules::Rule;
 use crate::tables::{Tables, WriteSet};
 
@@ -51,7 +52,10 @@ impl Mutation {
     /// # Errors
     /// A refusal that names the limit.
     pub fn admit(&self, tables: &dyn Tables) -> Result<(), Refusal> {
-        match self.check(tables) {
+        match self
+            .check(tables)
+            .and_then(|()| routing::admit(self, tables))
+        {
             Err(Stop::Refused(refusal) | Stop::RefusedWithChanges(refusal)) => Err(refusal),
             // `apply` meets the same fault, and reports it.
             Ok(()) | Err(Stop::Faulted(_)) => Ok(()),
@@ -168,4 +172,17 @@ handlers! {
     create_api_key::CreateApiKey { id, secret_hash, owner, roles, lifetime }
     revoke_api_key::RevokeApiKey { id }
     load_config_file::LoadConfigFile { values }
+    record_call_outcome::RecordCallOutcome { ready, attempt, outcome }
+    drop_call::DropCall(ready)
+    complete_nexus_operation::CompleteNexusOperation { token, completion }
+    create_nexus_endpoint::CreateNexusEndpoint(spec)
+    update_nexus_endpoint::UpdateNexusEndpoint { id, version, spec }
+    delete_nexus_endpoint::DeleteNexusEndpoint { id }
+    change_deployment::ChangeDeployment { namespace, name, identity, unpolled, change }
+    start_nexus_operation_execution::StartNexusOperationExecution(request)
+    request_cancel_nexus_operation_execution::RequestCancelNexusOperationExecution(request)
+    terminate_nexus_operation_execution::TerminateNexusOperationExecution(request)
+    delete_nexus_operation_execution::DeleteNexusOperationExecution(request)
+    pause_workflow_execution::PauseWorkflowExecution { target, event }
+    unpause_workflow_execution::UnpauseWorkflowExecution { target, event }
 }

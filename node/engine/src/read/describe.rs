@@ -17,7 +17,7 @@ use std::collections::BTreeMap;
 use steadfast_proto::temporal::activity::v1::ActivityOptions;
 use steadfast_proto::temporal::common::v1 as common;
 use steadfast_proto::temporal::enums::v1::{
-    EventType, PendingActivityState, PendingWorkflowTaskState, TaskQueueKind, VersioningBehavior,
+    EventType, PendingActivityState, PendingWorkflowTaskState, TaskQueueKind,
     WorkflowExecutionStatus,
 };
 use steadfast_proto::temporal::namespace::v1 as namespace_wire;
@@ -50,10 +50,14 @@ pub fn workflow_execution(
 ) -> Result<wire::DescribeWorkflowExecutionResponse, Fault> {
     let pending_activities = pending_activities(tables, run)?;
     let pending_children = pending_children(tables, run)?;
+    let callbacks = match run.added.callbacks {
+        Some(_) => crate::callback::describe::of_workflow(tables, &run.run)?,
+        None => Vec::new(),
+    };
     let mut info = execution_info(run);
     info.auto_reset_points = Some(crate::execution::reset_points(run));
     info.priority = run.priority.as_ref().map(|priority| priority.0.clone());
-    info.versioning_info = versioning_info(run);
+    crate::routing::describe::fill(run, &mut info);
     info.most_recent_worker_version_stamp = version_stamp(run);
     info.history_length = run.next_event_id - 1;
     info.history_size_bytes = run.history_bytes;
@@ -69,9 +73,10 @@ pub fn workflow_execution(
         workflow_execution_info: Some(info),
         pending_activities,
         pending_children,
+        callbacks,
+        pending_nexus_operations: crate::nexus::describe::pending_operations(tables, run)?,
         pending_workflow_task: pending_workflow_task(run),
         workflow_extended_info: Some(extended_info(run, request_id_infos(tables, run)?)),
-        ..Default::default()
     })
 }
 
@@ -167,17 +172,6 @@ pub fn execution_info(run: &Run) -> workflow::WorkflowExecutionInfo {
         root_execution: Some(root),
         ..Default::default()
     }
-}
-
-/// Returns the versioning override of a run, if it has one. Older clients read its behavior.
-#[expect(deprecated, reason = "older clients read it")]
-fn versioning_info(run: &Run) -> Option<workflow::WorkflowExecutionVersioningInfo> {
-    let mut versioning_override = run.added.versioning_override.clone()?;
-    versioning_override.behavior = VersioningBehavior::AutoUpgrade.into();
-    Some(workflow::WorkflowExecutionVersioningInfo {
-        versioning_override: Some(versioning_override),
-        ..Default::default()
-    })
 }
 
 /// Returns the version of the worker that last completed a workflow task, if the worker named one.
@@ -281,12 +275,19 @@ fn extended_info(
         original_start_time: Some(run.original_started_at.to_proto()),
         last_reset_time: is_reset_run.then(|| run.times.started_at.to_proto()),
         reset_run_id: run.reset_run_id.clone(),
+        pause_info: (run.added.pause.as_ref()).map(|pause| workflow::WorkflowExecutionPauseInfo {
+            identity: pause.identity.clone(),
+            paused_time: Some(Timestamp(pause.at).to_proto()),
+            reason: pause.reason.clone(),
+        }),
         request_id_infos,
         ..Default::default()
     }
 }
 
+#[expect(deprecated, reason = "older clients read the version as a text")]
 fn pending_activity(activity: &Activity) -> workflow::PendingActivityInfo {
+    let version = activity.added.last_version.as_ref();
     let scheduled = &activity.scheduled;
     let mut info = workflow::PendingActivityInfo {
         activity_id: scheduled.activity_id.clone(),
@@ -314,6 +315,8 @@ fn pending_activity(activity: &Activity) -> workflow::PendingActivityInfo {
         last_attempt_complete_time: timestamp_if_set(activity.last_attempt_completed_at),
         priority: scheduled.priority.clone(),
         activity_options: Some(activity_options(activity)),
+        last_deployment_version: version.map(|it| it.to_proto()),
+        last_worker_deployment_version: version.map(|it| it.dotted()).unwrap_or_default(),
         paused: activity.added.pause.is_some(),
         pause_info: activity.added.pause.as_ref().map(pause_info),
         ..Default::default()

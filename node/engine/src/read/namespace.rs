@@ -1,7 +1,8 @@
 //! Namespaces, by name, by id and in pages; the dynamic configuration.
 
+use crate::callback::CallbackLimits;
 use crate::id::NamespaceNumber;
-use crate::limits::Scope;
+use crate::limits::{NexusLimits, Scope};
 use crate::reply::Fault;
 use crate::rules::Rule;
 use crate::tables::keys::{
@@ -105,7 +106,7 @@ pub fn meta(tables: &dyn Tables) -> Result<Meta, Fault> {
     }
 }
 
-fn with_config<T>(
+pub(crate) fn with_config<T>(
     tables: &dyn Tables,
     read: impl FnOnce(&Config) -> Result<T, Fault>,
 ) -> Result<T, Fault> {
@@ -169,6 +170,27 @@ pub fn limits_in(tables: &dyn Tables, namespace: &str) -> Result<Limits, Fault> 
     })
 }
 
+/// Returns the limits and switches of callbacks in the namespace with this name.
+pub fn callback_limits(tables: &dyn Tables, namespace: &str) -> Result<CallbackLimits, Fault> {
+    with_config(tables, |config| {
+        Ok(config.resolved().limits_in(namespace).callbacks)
+    })
+}
+
+/// Returns the limits of Nexus in a namespace; for the empty name, those of the cluster.
+pub fn nexus_limits(tables: &dyn Tables, namespace: &str) -> Result<NexusLimits, Fault> {
+    with_config(tables, |config| {
+        Ok(config.resolved().limits_in(namespace).nexus.clone())
+    })
+}
+
+/// Returns whether operators can pause the workflows of the namespace with this name.
+pub fn allows_pause(tables: &dyn Tables, namespace: &str) -> Result<bool, Fault> {
+    with_config(tables, |config| {
+        Ok(config.resolved().limits_in(namespace).allows_pause)
+    })
+}
+
 /// Returns the limits of a namespace. Reads its name only if some namespace has its own limits.
 pub fn limits_by_number(tables: &dyn Tables, number: NamespaceNumber) -> Result<Limits, Fault> {
     with_config(tables, |config| {
@@ -178,4 +200,21 @@ pub fn limits_by_number(tables: &dyn Tables, number: NamespaceNumber) -> Result<
         let found = by_number(tables, number)?;
         limits_in(tables, found.as_ref().map_or("", |found| &found.name))
     })
+}
+
+/// Returns the duration that a key of the dynamic configuration has in a namespace.
+pub fn span_setting(
+    tables: &dyn Tables,
+    key: &str,
+    namespace: &str,
+) -> Result<Option<crate::time::Span>, Fault> {
+    let queue = None;
+    let setting = |key: &str| setting_in(tables, key, &Scope { namespace, queue });
+    // Temporal 1.32 has renamed the keys of callbacks.
+    let renamed = match key.strip_prefix("component.callbacks.") {
+        Some(rest) => setting(&format!("callback.{rest}"))?,
+        None => None,
+    };
+    let value = renamed.or(setting(key)?);
+    Ok(value.as_ref().and_then(crate::limits::span_of))
 }

@@ -1,7 +1,11 @@
 //! The index of due times: timers, time-outs, retries and retention, in one order.
 
 use super::key::{INDEXES, Key, KeyWriter, index_family, run_prefix};
+use super::ready_call::call_kind_byte;
+use crate::deployment::VersionId;
 use crate::id::RunRef;
+use crate::outgoing::CallKind;
+use crate::routing::UnroutedTasks;
 use crate::time::Timestamp;
 use serde::{Deserialize, Serialize};
 
@@ -67,6 +71,21 @@ pub enum DueKind {
     Repair { from: Key },
     /// The repair of all executions continues at this key of the lists. The item belongs to no run.
     RepairAll { from: Key },
+    /// The next attempt of an outgoing call begins.
+    CallRetry {
+        kind: CallKind,
+        subject: i64,
+        /// The number of attempts that have finished.
+        attempt: i32,
+    },
+    /// The next check of a draining version. The item belongs to no run.
+    Drainage(VersionId),
+    /// The next time-out of a Nexus operation.
+    NexusTimeout { scheduled_event_id: i64 },
+    /// Tasks of a queue move to the lists of their new versions. The item belongs to no run.
+    RouteTasks(UnroutedTasks),
+    /// The run's activities from this key on move to the lists of their new versions.
+    RouteActivities { from: Key },
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -123,6 +142,20 @@ pub fn due_key(at: Timestamp, run: &RunRef, kind: &DueKind) -> Key {
         DueKind::SearchIndex => writer.byte(15),
         DueKind::Repair { .. } => writer.byte(16),
         DueKind::RepairAll { .. } => writer.byte(17),
+        DueKind::RouteTasks(tasks) => writer
+            .byte(25)
+            .u64(tasks.sequence_end)
+            .raw(&tasks.from)
+            .raw(&tasks.end),
+        DueKind::RouteActivities { from } => writer.byte(26).raw(from),
+        DueKind::Drainage(version) => writer
+            .byte(30)
+            .text(&version.deployment)
+            .text(&version.build_id),
+        DueKind::NexusTimeout { scheduled_event_id } => writer.byte(40).i64(*scheduled_event_id),
+        DueKind::CallRetry { kind, subject, .. } => {
+            writer.byte(45).byte(call_kind_byte(*kind)).i64(*subject)
+        }
     }
     .done()
 }

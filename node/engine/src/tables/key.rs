@@ -26,6 +26,10 @@ pub(crate) mod run_family {
     pub(crate) const HISTORY: u8 = 11;
     pub(crate) const SCHEDULE_PROGRESS: u8 = 12;
     pub(crate) const BATCH_PROGRESS: u8 = 13;
+    pub(crate) const CALLBACK: u8 = 20;
+    pub(crate) const UPDATE_CALLBACKS: u8 = 21;
+    pub(crate) const NEXUS_OPERATION: u8 = 16;
+    pub(crate) const NEXUS_INPUT: u8 = 19;
 }
 
 /// Key families of the indexes.
@@ -40,6 +44,13 @@ pub(crate) mod index_family {
     pub(crate) const EXECUTION_COUNT: u8 = 7;
     pub(crate) const QUARANTINE: u8 = 8;
     pub(crate) const HELD: u8 = 9;
+    pub(crate) const DEPLOYMENT: u8 = 10;
+    pub(crate) const VERSION: u8 = 11;
+    pub(crate) const QUEUE_VERSIONS: u8 = 12;
+    pub(crate) const PINNED_RUN: u8 = 13;
+    pub(crate) const NEXUS_ENDPOINT: u8 = 17;
+    pub(crate) const NEXUS_ENDPOINT_NAME: u8 = 18;
+    pub(crate) const READY_CALL: u8 = 19;
 }
 
 #[derive(Debug)]

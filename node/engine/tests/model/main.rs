@@ -11,21 +11,26 @@
 
 mod activities;
 mod batch;
+mod callbacks;
 mod commands;
 mod counts;
 mod damage;
+mod deployments;
 mod details;
 mod each_step;
 mod kinds;
 #[path = "../workflows/memory.rs"]
 mod memory;
 mod mutations;
+mod nexus;
+mod nexus_executions;
 #[path = "../workflows/restore.rs"]
 mod restore;
 mod schedules;
 mod settings;
 mod stored;
 mod tagged_fields;
+mod versions;
 mod walk;
 mod walk_updates;
 

@@ -33,6 +33,12 @@ impl Walk {
         {
             return Mutation::DeliverMessage(message);
         }
+        if let Some(mutation) = self.nexus_mutation() {
+            return mutation;
+        }
+        if let Some(mutation) = self.callback_or_pause() {
+            return mutation;
+        }
         match self.draw(1_000) {
             0..=89 => self.start(),
             90..=119 => self.signal(),
@@ -47,7 +53,8 @@ impl Walk {
             270..=304 => self.standalone_activity(),
             305..=324 => self.schedule(),
             325..=332 => self.batch(),
-            333..=419 => self.claim(),
+            333..=342 => self.deployment_change(),
+            343..=419 => self.claim(),
             420..=679 => self.workflow_answer(),
             680..=859 => self.activity_answer(),
             _ => self.fire(),
@@ -79,7 +86,7 @@ impl Walk {
         let reservation = self.useful_poller();
         let last = if self.chance(10) {
             let mut unread = UnreadNumbers::default();
-            let tasks = read_tasks(&self.memory, &reservation.queue, &mut unread, 5);
+            let tasks = read_tasks(&self.memory, reservation.queue.list(None), &mut unread, 5);
             tasks.unwrap().pop()
         } else {
             None
@@ -485,6 +492,7 @@ impl Walk {
         let tasks = match kind {
             TaskKind::Workflow => &mut self.workflow_tasks,
             TaskKind::Activity => &mut self.activity_tasks,
+            TaskKind::Nexus => return None,
         };
         let last = tasks.len().checked_sub(1)?;
         let index = last - back.min(last);

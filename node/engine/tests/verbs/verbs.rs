@@ -2,11 +2,15 @@
 
 mod activity;
 mod batch;
+mod callback;
 mod child_text;
 mod commands;
+mod deployment;
 mod event_text;
 mod external;
 mod namespace;
+mod nexus;
+mod nexus_execution;
 mod schedule;
 mod show;
 mod standalone;
@@ -22,6 +26,7 @@ use std::fmt::Write;
 use steadfast_engine::effect::{AssignedTask, Effect};
 use steadfast_engine::id::{PollId, QueueKey, Reservation, RunRef, TaskKind, WorkerVersion};
 use steadfast_engine::mutation::{Mutation, TaskToken};
+use steadfast_engine::outgoing::CallbackToken;
 use steadfast_engine::tables::Record;
 use steadfast_engine::transition::Transition;
 use steadfast_engine::{Refusal, Reply, Timestamp, read, resume};
@@ -34,6 +39,8 @@ pub(crate) struct Script {
     tokens: BTreeMap<String, TaskToken>,
     /// Waiting polls. Each mutation gets them until a task is assigned to them.
     waiting: Vec<Reservation>,
+    /// The callback tokens of Nexus operations, by scheduled event id.
+    callback_tokens: BTreeMap<i64, CallbackToken>,
     last_workflow: String,
     /// Runs that a purge selected for deletion.
     to_delete: Vec<RunRef>,
@@ -51,6 +58,7 @@ pub(crate) fn run(name: &str, text: &str) -> (String, BTreeSet<(Transition, &'st
         world,
         tokens: BTreeMap::new(),
         waiting: Vec::new(),
+        callback_tokens: BTreeMap::new(),
         last_workflow: String::new(),
         to_delete: Vec::new(),
         polls: 0,
@@ -85,6 +93,10 @@ fn step(script: &mut Script, args: &Args, below: &[String]) {
         "signal_with_start" => workflow::signal_with_start(script, args),
         "cancel" => workflow::cancel(script, args),
         "terminate" => workflow::terminate(script, args),
+        "pause" => workflow::pause(script, args),
+        "unpause" => workflow::unpause(script, args),
+        "callbacks" => callback::show(script, args),
+        "call_back" => callback::call(script, args),
         "reset" => workflow::reset(script, args),
         "delete" => workflow::delete(script, args),
         "update" => update::update(script, args),
@@ -109,6 +121,7 @@ fn step(script: &mut Script, args: &Args, below: &[String]) {
         "terminate_standalone" => standalone::terminate(script, args),
         "delete_standalone" => standalone::delete(script, args),
         "describe_standalone" => standalone::describe(script, args),
+        "operation" => nexus_execution::step(script, args),
         "operate" => standalone::operate(script, args),
         "create_schedule" => schedule::create(script, args),
         "update_schedule" => schedule::update(script, args),
@@ -120,6 +133,9 @@ fn step(script: &mut Script, args: &Args, below: &[String]) {
         "stop_batch" => batch::stop(script, args),
         "describe_batch" => batch::describe(script, args),
         "last_result" => schedule::last_result(script, args),
+        "deployment" => deployment::apply(script, args),
+        "show_deployment" => deployment::show(script, args),
+        "show_routing" => deployment::show_routing(script, args),
         "advance" => time::advance(script, args),
         "sleep" => time::sleep(script, args),
         "deliver" => external::deliver(script, args),
@@ -138,7 +154,7 @@ fn step(script: &mut Script, args: &Args, below: &[String]) {
         "describe_namespace" => namespace::describe(script, args),
         "config" => namespace::config(script, args),
         "purge" => namespace::purge(script, args),
-        other => panic!("{}: unknown verb {other}", args.context),
+        _ => nexus::step(script, args),
     }
     args.finish();
 }
@@ -192,8 +208,10 @@ impl Script {
             Effect::RunChanged { .. }
             | Effect::WorkflowTaskEnded { .. }
             | Effect::DueAt(_)
+            | Effect::CallReady(_)
             | Effect::ApiKeyRevoked
             | Effect::BatchJobStarted
+            | Effect::RoutingChanged(_)
             | Effect::QueueConfigChanged { .. }
             | Effect::OutboxReady(_) => {}
         }
@@ -524,6 +542,7 @@ pub(crate) fn kind_text(kind: TaskKind) -> &'static str {
     match kind {
         TaskKind::Workflow => "workflow",
         TaskKind::Activity => "activity",
+        TaskKind::Nexus => "nexus",
     }
 }
 

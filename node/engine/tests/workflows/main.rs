@@ -3,6 +3,7 @@
 #![cfg(test)]
 
 mod api_keys;
+mod callbacks;
 mod chains;
 mod children;
 mod command_lengths;
@@ -13,6 +14,7 @@ mod fairness;
 mod limits;
 mod long_history;
 mod memory;
+mod nexus;
 mod quarantine;
 mod record_cost;
 mod repeats;
@@ -27,4 +29,5 @@ mod starts;
 mod storable;
 mod story;
 mod tasks;
+mod versions;
 mod world;

@@ -21,6 +21,7 @@ fn poll(shard: &Shard) -> Poll {
         sticky: false,
         identity: "worker".to_owned(),
         worker: WorkerVersion::default(),
+        has_deployment_options: false,
         tasks_per_second: None,
     }
 }
@@ -67,8 +68,13 @@ async fn a_late_task_for_a_poll_of_a_lost_office_goes_back_to_its_queue() {
     let poll = poll(&shard);
     let minute = Instant::now() + Duration::from_secs(60);
     let answer = office.matching.register(&poll, minute, Timestamp(0));
-    let reservation = office.matching.reserve(&poll.queue).expect("a poll waits");
+    let reservation = office
+        .matching
+        .reserve(&poll.queue)
+        .pop()
+        .expect("a poll waits");
     let claim = Claim {
+        version: None,
         reservation: reservation.clone(),
         task: None,
     };

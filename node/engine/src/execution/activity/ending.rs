@@ -1,6 +1,6 @@
 //! Ends an attempt, either with the next attempt or with the end of the activity.
 
-use super::{clear_start, finish_reset, put, queue_of, table, timeout};
+use super::{clear_start, finish_reset, put, table, timeout};
 use crate::id::ExecutionKind;
 use crate::owner::{ActivityEnd, Owner};
 use crate::proto::Proto;
@@ -8,7 +8,6 @@ use crate::reply::Fault;
 use crate::retry;
 use crate::rules::Rule;
 use crate::tables::{Activity, ActivityState};
-use crate::task_queue;
 use crate::time::{Span, Timestamp};
 use crate::transition::Transition;
 use prost::Message;
@@ -124,10 +123,7 @@ fn end<'tables>(
 /// Removes an activity's due times and its queue entry.
 pub(crate) fn withdraw<'tables>(owner: &mut impl Owner<'tables>, activity: &mut Activity) {
     timeout::disarm_all(owner, activity);
-    if let ActivityState::Queued { task } = activity.state {
-        let queue = queue_of(owner, activity);
-        task_queue::remove(owner.set_mut(), &queue, task);
-    }
+    super::queueing::remove_from_queue(owner, activity);
 }
 
 /// Schedules the next attempt, or returns the activity and the reason why there is none.
@@ -195,7 +191,8 @@ fn number_of_next_attempt<'tables>(owner: &impl Owner<'tables>, activity: &mut A
         ExecutionKind::Activity
         | ExecutionKind::Workflow
         | ExecutionKind::Schedule
-        | ExecutionKind::BatchJob => activity.attempt + 1,
+        | ExecutionKind::BatchJob
+        | ExecutionKind::NexusOperation => activity.attempt + 1,
     }
 }
 
@@ -233,7 +230,12 @@ fn next_attempt(
 }
 
 /// Wraps and cuts a failure over the limit. The type of the failure is kept.
-fn cut_failure(failure: Failure, limit: usize, cut_to: usize, non_retryable: bool) -> Failure {
+pub(crate) fn cut_failure(
+    failure: Failure,
+    limit: usize,
+    cut_to: usize,
+    non_retryable: bool,
+) -> Failure {
     if failure.encoded_len() <= limit {
         return failure;
     }

@@ -2,6 +2,7 @@
 //! workflow's code. Events of the runs that the base continued as are included.
 
 use super::super::{Execution, updates_to_reapply};
+use super::nexus::started_or_ended_operation;
 use super::reset_too_large;
 use crate::event::{Attributes, NewEvent};
 use crate::mutation::update_workflow_execution_options::replay as replay_options;
@@ -175,17 +176,26 @@ impl Execution<'_, '_> {
                 self.run.signal_count += 1;
             }
             Some(Attributes::WorkflowExecutionOptionsUpdatedEventAttributes(updated)) => {
+                if !self.needs_again(&updated)? {
+                    return Ok(());
+                }
+                self.restore_callbacks(&updated)?;
                 let (event_type, request_id) = (
                     EventType::WorkflowExecutionOptionsUpdated,
                     updated.attached_request_id.clone(),
                 );
-                replay_options(&mut self.run, &updated);
+                replay_options(self, &updated)?;
                 let attributes =
                     Attributes::WorkflowExecutionOptionsUpdatedEventAttributes(updated);
                 let mut again = NewEvent::from(attributes).with_links(event.links);
                 again.worker_may_ignore = true;
                 let event_id = self.add_event(again);
                 self.remember_request(&request_id, event_type, event_id);
+            }
+            Some(answer) if started_or_ended_operation(&answer).is_some() => {
+                if of_base && !reapply.excludes(Exclude::Nexus) {
+                    self.reapply_nexus_event(answer, event.links)?;
+                }
             }
             Some(other) if of_base => self.reapply_child_event(other)?,
             Some(_) | None => {}

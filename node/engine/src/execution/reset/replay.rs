@@ -1,12 +1,15 @@
 //! Rebuilds a run's state from its events, up to a point.
 
 use super::super::Execution;
+use super::nexus::PendingOperations;
 use super::others::PendingExternalWork;
 use crate::event::Attributes;
 use crate::id::WorkerVersion;
 use crate::mutation::update_workflow_execution_options::replay as replay_options;
 use crate::proto::Proto;
 use crate::reply::Fault;
+use crate::routing::CompletingWorker;
+use crate::rules::Rule;
 use crate::search_attribute::removes_attribute;
 use crate::time::{Span, Timestamp};
 use std::collections::{BTreeMap, VecDeque};
@@ -32,6 +35,7 @@ pub(super) struct Pending {
     pub(super) timers: Timers,
     pub(super) task: Option<PendingTask>,
     pub(super) others: PendingExternalWork,
+    pub(super) operations: PendingOperations,
     /// The newest request ids, oldest first, each with the type and id of its event.
     requests: VecDeque<(String, EventType, i64)>,
 }
@@ -95,6 +99,7 @@ impl Execution<'_, '_> {
         let Some(attributes) = event.attributes else {
             return Ok(());
         };
+        pending.operations.replay(id, at, &attributes);
         match attributes {
             Attributes::WorkflowTaskScheduledEventAttributes(_) => {
                 pending.task = Some(PendingTask {
@@ -111,7 +116,7 @@ impl Execution<'_, '_> {
                 pending.task = None;
                 self.run.added.failed_tasks = 0;
                 self.run.last_completed_started_event_id = completed.started_event_id;
-                self.replay_completed_task(id, &completed);
+                self.replay_completed_task(id, &completed)?;
             }
             Attributes::WorkflowTaskFailedEventAttributes(_)
             | Attributes::WorkflowTaskTimedOutEventAttributes(_) => {
@@ -176,7 +181,8 @@ impl Execution<'_, '_> {
             }
             Attributes::WorkflowExecutionOptionsUpdatedEventAttributes(updated) => {
                 let event_type = EventType::WorkflowExecutionOptionsUpdated;
-                replay_options(&mut self.run, &updated);
+                replay_options(self, &updated)?;
+                self.restore_callbacks(&updated)?;
                 pending.note_request(updated.attached_request_id, event_type, id);
             }
             Attributes::UpsertWorkflowSearchAttributesEventAttributes(upserted) => {
@@ -191,7 +197,7 @@ impl Execution<'_, '_> {
                 upsert(&mut self.run.memo, fields);
             }
             Attributes::WorkflowExecutionUpdateAdmittedEventAttributes(admitted) => {
-                self.replay_update_admitted(admitted);
+                self.replay_update_admitted(admitted)?;
             }
             Attributes::WorkflowExecutionUpdateAcceptedEventAttributes(accepted) => {
                 self.replay_update_accepted(id, accepted)?;
@@ -212,7 +218,11 @@ impl Execution<'_, '_> {
         }
     }
 
-    fn replay_completed_task(&mut self, id: i64, completed: &WorkflowTaskCompletedEventAttributes) {
+    fn replay_completed_task(
+        &mut self,
+        id: i64,
+        completed: &WorkflowTaskCompletedEventAttributes,
+    ) -> Result<(), Fault> {
         #[expect(deprecated, reason = "older workers name their build by these fields")]
         let (stamp, checksum) = (
             completed.worker_version.as_ref(),
@@ -220,7 +230,8 @@ impl Execution<'_, '_> {
         );
         let build_id = stamp.map_or("", |stamp| &stamp.build_id);
         let versioned = stamp.is_some_and(|stamp| stamp.use_versioning);
-        self.note_build_id((!versioned && stamp.is_some()).then_some(build_id));
+        let worker = CompletingWorker::of_event(completed);
+        self.note_completing_worker(&worker, (!versioned && stamp.is_some()).then_some(build_id))?;
         let mut version = WorkerVersion {
             build_id: build_id.to_owned(),
             use_versioning: versioned,
@@ -235,7 +246,12 @@ impl Execution<'_, '_> {
             }
         }
         self.set_worker_version(version);
+        let version = worker
+            .version
+            .filter(|_| self.set.follows(Rule::WorkerDeployments));
+        let build_id = version.as_ref().map_or(build_id, |it| &it.build_id);
         self.note_reset_point(checksum, build_id, id);
+        Ok(())
     }
 }
 

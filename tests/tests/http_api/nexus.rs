@@ -90,6 +90,12 @@ async fn assert_forbidden(port: &Port, by_endpoint: &str, header: &str) {
     }
 }
 
+/// No worker polls now. The answer must be the leader's, not that of the follower's own deadline.
+async fn assert_times_out(port: &Port, key: &str) {
+    let (start, headers) = (format!("POST {BY_QUEUE}/s/o"), [key, "Request-Timeout: 1s"]);
+    assert_eq!(port.send(&start, &headers, "").await.code, 520);
+}
+
 #[tokio::test]
 async fn a_follower_serves_starts_and_cancellations_to_the_writers_of_the_namespace() {
     let secured = Secured::start(3, &[]).await;
@@ -131,12 +137,7 @@ async fn a_follower_serves_starts_and_cancellations_to_the_writers_of_the_namesp
         (&*request.endpoint, &*request.header["x-own"]),
         ("shop", "c")
     );
-    for hidden in [
-        "authorization",
-        "cookie",
-        "content-type",
-        "nexus-callback-a",
-    ] {
+    for hidden in "authorization cookie content-type nexus-callback-a".split(' ') {
         assert!(!request.header.contains_key(hidden), "{hidden}");
     }
     let (payload, links) = (start.payload.clone(), Vec::new());
@@ -165,11 +166,7 @@ async fn a_follower_serves_starts_and_cancellations_to_the_writers_of_the_namesp
         let answer = finish(waiting).await;
         assert_eq!((answer.code, answer.json()), (code, body));
     }
-    let (unserved, headers) = (
-        format!("POST {BY_QUEUE}/s/o"),
-        [&*writer, "Request-Timeout: 1s"],
-    );
-    assert_eq!(port.send(&unserved, &headers, "").await.code, 520);
+    assert_times_out(&port, &writer).await;
 }
 
 #[tokio::test]

@@ -24,6 +24,7 @@ serde.workspace = true
 steadfast-sdk.workspace = true
 steadfast-testing.workspace = true
 tokio.workspace = true
+tracing-subscriber.workspace = true
 "#;
 
 const DOCUMENTED: &str = r#"#[doc = include_str!("../sdk/README.md")]

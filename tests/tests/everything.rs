@@ -75,7 +75,8 @@ async fn play(mut command: Command, plan: &Plan) -> Result<(), Error> {
     let (status, lines) = (&ended.status, &ended.lines);
     if !ended.is_well() {
         let open = open_runs(&cluster, plan.shown).await;
-        panic!("{status:?} after {kills} kills:\n{lines}\n{open}");
+        // CI shows only the end of the output, so the program's reason comes last.
+        panic!("{open}\n{status:?} after {kills} kills:\n{lines}");
     }
     assert_eq!(ended.done.len(), 1, "{lines}");
     let (took, done) = (ended.took, &ended.done[0]);

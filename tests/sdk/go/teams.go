@@ -8,6 +8,7 @@ package main
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"os"
 	"os/signal"
@@ -19,6 +20,7 @@ import (
 
 	enums "go.temporal.io/api/enums/v1"
 	historypb "go.temporal.io/api/history/v1"
+	"go.temporal.io/api/serviceerror"
 	"go.temporal.io/api/workflowservice/v1"
 	"go.temporal.io/sdk/client"
 	"go.temporal.io/sdk/worker"
@@ -69,6 +71,19 @@ func (s story) await(expected any, ask func() any) {
 	}
 }
 
+// retry repeats a raw call while the cluster is unavailable. The SDK retries only its own calls.
+func retry[Request, Response, Option any](
+	s story, call func(context.Context, Request, ...Option) (Response, error), request Request,
+) error {
+	for {
+		_, err := call(s, request)
+		if _, isUnavailable := errors.AsType[*serviceerror.Unavailable](err); !isUnavailable {
+			return err
+		}
+		time.Sleep(turnPause)
+	}
+}
+
 func (s story) start(id string, queue string, kind any, args ...any) client.WorkflowRun {
 	options := client.StartWorkflowOptions{ID: id, TaskQueue: queue, WorkflowTaskTimeout: taskLimit}
 	run, err := s.client.ExecuteWorkflow(s, options, kind, args...)
@@ -107,19 +122,18 @@ func pause(s story) {
 	service := s.client.WorkflowService()
 	run := s.start(s.name, callerQueue, Signalled)
 	s.await(1, func() any { return len(s.events(s.name, enums.EVENT_TYPE_WORKFLOW_TASK_COMPLETED)) })
-	_, err := service.PauseWorkflowExecution(s, &workflowservice.PauseWorkflowExecutionRequest{
+	s.check(retry(s, service.PauseWorkflowExecution, &workflowservice.PauseWorkflowExecutionRequest{
 		Namespace: client.DefaultNamespace, WorkflowId: s.name, RequestId: "pause", Reason: "a test",
-	})
-	s.check(err)
+	}))
 	s.check(s.client.SignalWorkflow(s, s.name, "", "end", nil))
 	// Leaves time for a wrong task, and for a change of the leader.
 	time.Sleep(time.Second)
 	s.equal(s.describe(s.name).WorkflowExecutionInfo.Status, enums.WORKFLOW_EXECUTION_STATUS_PAUSED)
 	s.equal(len(s.events(s.name, enums.EVENT_TYPE_WORKFLOW_TASK_COMPLETED)), 1)
-	_, err = service.UnpauseWorkflowExecution(s, &workflowservice.UnpauseWorkflowExecutionRequest{
+	err := retry(s, service.UnpauseWorkflowExecution, &workflowservice.UnpauseWorkflowExecutionRequest{
 		Namespace: client.DefaultNamespace, WorkflowId: s.name, RequestId: "unpause",
 	})
-	// If a killed leader took the answer, the SDK's retry finds the workflow running or closed.
+	// If a killed leader took the answer, the retry finds the workflow running or closed.
 	if err != nil && s.describe(s.name).WorkflowExecutionInfo.Status == enums.WORKFLOW_EXECUTION_STATUS_PAUSED {
 		s.check(err)
 	}

@@ -53,6 +53,7 @@ mod validate;
 mod visibility;
 mod worker;
 mod worker_list;
+mod worker_poll;
 mod workflow_options;
 mod workflow_task;
 
@@ -66,7 +67,7 @@ pub(crate) use stack::bearer;
 use self::service::Handlers;
 use crate::access::Security;
 use crate::matching::{QueueRates, SeenPoller};
-use crate::shard::{Class, Poll, Polled, Shard, View};
+use crate::shard::{Class, Shard, View};
 use bytes::Bytes;
 use prost::Message;
 use std::collections::BTreeMap;
@@ -86,7 +87,6 @@ use steadfast_proto::temporal::enums::v1::{NamespaceState, WorkerVersioningMode}
 use steadfast_proto::temporal::operatorservice::v1::operator_service_server::OperatorService;
 use steadfast_proto::temporal::taskqueue::v1::PollerInfo;
 use steadfast_proto::temporal::workflowservice::v1::workflow_service_server::WorkflowService;
-use tokio::time::Instant;
 use tonic::Status;
 
 /// The version of Temporal's server that this server reports to clients.
@@ -283,18 +283,6 @@ impl Api {
         mutation: Mutation,
     ) -> Result<(), Status> {
         self.propose(class, mutation).await.map(drop)
-    }
-
-    /// Waits for a task. Returns `None` if there was none in time.
-    pub(crate) async fn poll(
-        &self,
-        poll: Poll,
-        deadline: Instant,
-    ) -> Result<Option<Polled>, Status> {
-        self.shard
-            .poll(poll, deadline)
-            .await
-            .map_err(status::convert_unavailable)
     }
 
     pub(crate) fn uuid(&self) -> String {

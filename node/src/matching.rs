@@ -20,14 +20,14 @@ mod pollers;
 mod rates;
 
 pub(crate) use claims::{BacklogScan, Claim};
-pub use direct::DirectTask;
+pub(crate) use direct::DirectTask;
 pub(crate) use fairness::FairnessSettings;
 pub(crate) use pollers::RecentPollers;
 pub(crate) use rates::TaskRates;
 
 pub(crate) use limiter::Limiter;
 
-use crate::shard::{Poll, Polled, Unavailable};
+use crate::shard::{Found, Poll, Unavailable};
 use fairness::FairBacklog;
 use line::{Line, POLLER_RETENTION, Waiter};
 use parking_lot::{Mutex, MutexGuard};
@@ -59,6 +59,13 @@ pub(crate) struct SeenPoller {
     /// The time of the last poll.
     pub(crate) last_access: Timestamp,
     pub(crate) worker: WorkerVersion,
+    pub(crate) has_deployment_options: bool,
+}
+
+/// What lists of pollers show of a poll, beside its worker.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct Visit {
+    pub(crate) at: Timestamp,
     pub(crate) has_deployment_options: bool,
 }
 
@@ -117,8 +124,8 @@ impl Matching {
         &self,
         poll: &Poll,
         deadline: Instant,
-        seen: Timestamp,
-    ) -> Result<oneshot::Receiver<Polled>, Unavailable> {
+        visit: Visit,
+    ) -> Result<oneshot::Receiver<Found>, Unavailable> {
         let mut state = self.lock();
         if state.waiting + state.held.len() >= POLLS_MAX {
             return Err(Unavailable::Full(POLLS_MAX, "waiting polls"));
@@ -140,7 +147,7 @@ impl Matching {
         }
         line.limit_rate(limit);
         line.is_sticky = poll.sticky;
-        line.see(poll, seen);
+        line.see(poll, visit);
         let (answer, answered) = oneshot::channel();
         let waiter = Waiter {
             poll: poll.id,
@@ -209,7 +216,7 @@ impl Matching {
             line.rates.count(u32::from(was_never_queued(task)), 1);
         }
         drop(state);
-        Some(waiter.answer.send(Polled::Task(task.clone())).map_err(drop))
+        Some(waiter.answer.send(Found::Task(task.clone())).map_err(drop))
     }
 
     /// Returns whether a queue was polled within the given time, or has a waiting or held poll.

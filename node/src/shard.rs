@@ -42,7 +42,7 @@ mod watchers;
 mod work_metrics;
 mod worker_polls;
 
-pub use crate::matching::DirectTask;
+pub(crate) use crate::matching::DirectTask;
 pub use apply::Machine;
 pub use embedded::{LeaderLoad, look_twice};
 pub use exchange::Exchange;
@@ -51,6 +51,7 @@ pub use forwarded::ForwardedPoll;
 pub(crate) use item::{LogItem, decode as decode_item};
 pub(crate) use office::Office;
 pub use parts::{Seed, ShardParts};
+pub(crate) use poll::Found;
 pub use poll::{Poll, Polled};
 pub(crate) use record::convert_changes;
 pub use record::{StateRecord, View};
@@ -252,7 +253,22 @@ impl Shard {
     /// # Errors
     /// [`Unavailable::NotLeader`] when this node does not lead (any more).
     pub async fn poll(&self, poll: Poll, deadline: Instant) -> Result<Option<Polled>, Unavailable> {
-        self.core.poll(poll, deadline).await
+        Ok(match self.find_task(poll, false, deadline).await? {
+            Some(Found::Task(task)) => Some(Polled::Task(task)),
+            Some(Found::Direct(DirectTask::Query(query, _))) => Some(Polled::Query(query)),
+            // Only the API can hand out a Nexus task. This one times out, and is offered again.
+            Some(Found::Direct(DirectTask::Nexus(_))) | None => None,
+        })
+    }
+
+    /// As [`Shard::poll`], also for Nexus tasks.
+    pub(crate) async fn find_task(
+        &self,
+        poll: Poll,
+        has_deployment_options: bool,
+        deadline: Instant,
+    ) -> Result<Option<Found>, Unavailable> {
+        self.core.poll(poll, has_deployment_options, deadline).await
     }
 
     /// Waits until a run has an event after `past_event_id`, has closed or is deleted, or until

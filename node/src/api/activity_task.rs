@@ -3,15 +3,15 @@
 use super::answer;
 use super::call::Call;
 use super::deliver::{Delivered, deliver};
-use super::deployment::register_poller;
 use super::scaling;
 use super::status::{invalid, not_found};
 use super::token::{self, AnyTask};
+use super::worker_poll::PollRequest;
 use super::{Api, RequiredState, validate};
-use crate::shard::{Class, Poll, Polled};
+use crate::shard::{Class, Found};
 use prost::Message;
 use steadfast_engine::effect::AssignedTask;
-use steadfast_engine::id::{QueueKey, TaskKind, uuid_bytes};
+use steadfast_engine::id::{TaskKind, uuid_bytes};
 use steadfast_engine::mutation::{ActivityTarget, TaskToken};
 use steadfast_engine::routing::poller_version;
 use steadfast_engine::tables::Limits;
@@ -34,43 +34,23 @@ pub(crate) async fn poll_activity_task_queue(
 ) -> Result<Response<wire::PollActivityTaskQueueResponse>, Status> {
     let call = Call::of(&request);
     let request = request.into_inner();
-    let deadline = call.worker_poll_deadline()?;
-    let namespace = api
-        .namespace(&request.namespace, RequiredState::Open)
-        .await?
-        .number;
-    let limits = api.limits()?;
-    let queue = validate::polled_task_queue(request.task_queue.as_ref(), &limits)?;
-    validate::id_length(&request.identity, "Identity", &limits)?;
-    let worker = validate::worker_version(
-        request.worker_version_capabilities.as_ref(),
-        request.deployment_options.as_ref(),
-    )?;
-    let options = (
-        request.deployment_options.as_ref(),
-        &*request.worker_instance_key,
-    );
-    let polled = (queue, TaskKind::Activity);
-    let _open = register_poller(api, &request.namespace, polled, options, deadline).await?;
-    let poll = Poll {
-        id: call.poll.unwrap_or_else(|| api.shard.next_poll_id()),
-        queue: QueueKey {
-            namespace,
-            kind: TaskKind::Activity,
-            name: queue.name.clone(),
-        },
-        sticky: false,
+    let asked = PollRequest {
+        namespace: request.namespace,
+        task_queue: request.task_queue,
         identity: request.identity,
-        worker,
-        has_deployment_options: request.deployment_options.is_some(),
-        tasks_per_second: request
-            .task_queue_metadata
-            .and_then(|metadata| metadata.max_tasks_per_second),
+        capabilities: request.worker_version_capabilities,
+        options: request.deployment_options,
+        instance_key: request.worker_instance_key,
     };
+    let mut admitted = asked.admit(api, &call, TaskKind::Activity).await?;
+    let poll = &mut admitted.poll;
+    poll.tasks_per_second = request
+        .task_queue_metadata
+        .and_then(|metadata| metadata.max_tasks_per_second);
     let (polled, version) = (poll.queue.clone(), poller_version(&poll.worker));
     let begun = Instant::now();
-    match api.poll(poll, deadline).await? {
-        Some(Polled::Task(AssignedTask::Activity(task))) => {
+    match admitted.wait(api).await? {
+        Some(Found::Task(AssignedTask::Activity(task))) => {
             let view = api.shard.view();
             let waited = begun.elapsed();
             let times = (task.attempt_scheduled_at, task.started_at);
@@ -81,7 +61,7 @@ pub(crate) async fn poll_activity_task_queue(
             }
             Ok(deliver(answer, Delivered { token: task.token }))
         }
-        Some(Polled::Task(AssignedTask::Workflow(_)) | Polled::Direct(_)) | None => {
+        Some(Found::Task(AssignedTask::Workflow(_)) | Found::Direct(_)) | None => {
             Ok(Response::new(Default::default()))
         }
     }

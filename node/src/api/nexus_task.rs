@@ -1,14 +1,15 @@
 //! The polls and answers of Nexus workers.
 
 use super::call::Call;
-use super::deployment::register_poller;
-use super::status::{convert_unavailable, invalid, not_found};
+use super::status::{convert_fault, convert_unavailable, invalid, not_found};
 use super::token::{self, AnyTask, DirectToken};
-use super::{Api, RequiredState, scaling, validate};
+use super::worker_poll::PollRequest;
+use super::{Api, scaling};
 use crate::nexus_tasks::Answer;
-use crate::shard::{DirectTask, Office, Poll, Polled, Unavailable};
+use crate::shard::{DirectTask, Found, Office, Unavailable};
 use serde::de::IgnoredAny;
-use steadfast_engine::id::{QueueKey, TaskKind};
+use steadfast_engine::id::TaskKind;
+use steadfast_engine::read::namespace::nexus_limits;
 use steadfast_nexus::failure;
 use steadfast_proto::temporal::nexus::v1 as nexus;
 use steadfast_proto::temporal::nexus::v1::start_operation_response::Variant;
@@ -17,8 +18,6 @@ use tokio::time::Instant;
 use tonic::{Request, Status};
 
 const EXPIRED: &str = "Nexus task not found or already expired";
-/// Temporal's limit of an operation's token.
-const OPERATION_TOKEN_BYTES_MAX: usize = 4_096;
 
 #[expect(deprecated, reason = "workers of older SDKs send their build id there")]
 pub(crate) async fn poll_nexus_task_queue(
@@ -27,40 +26,23 @@ pub(crate) async fn poll_nexus_task_queue(
 ) -> Result<wire::PollNexusTaskQueueResponse, Status> {
     let call = Call::of(&request);
     let request = request.into_inner();
-    let deadline = call.worker_poll_deadline()?;
-    let namespace = api
-        .namespace(&request.namespace, RequiredState::Open)
-        .await?
-        .number;
-    let limits = api.limits()?;
-    let queue = validate::polled_task_queue(request.task_queue.as_ref(), &limits)?;
-    validate::id_length(&request.identity, "Identity", &limits)?;
-    let worker = validate::worker_version(
-        request.worker_version_capabilities.as_ref(),
-        request.deployment_options.as_ref(),
-    )?;
-    let options = (
-        request.deployment_options.as_ref(),
-        &*request.worker_instance_key,
-    );
-    let polled = (queue, TaskKind::Nexus);
-    let _open = register_poller(api, &request.namespace, polled, options, deadline).await?;
-    let poll = Poll {
-        id: call.poll.unwrap_or_else(|| api.shard.next_poll_id()),
-        queue: QueueKey::new(namespace, TaskKind::Nexus, &queue.name),
-        sticky: false,
+    let asked = PollRequest {
+        namespace: request.namespace,
+        task_queue: request.task_queue,
         identity: request.identity,
-        worker,
-        has_deployment_options: request.deployment_options.is_some(),
-        tasks_per_second: None,
+        capabilities: request.worker_version_capabilities,
+        options: request.deployment_options,
+        instance_key: request.worker_instance_key,
     };
+    let admitted = asked.admit(api, &call, TaskKind::Nexus).await?;
+    let namespace = admitted.poll.queue.namespace;
     for heartbeat in request.worker_heartbeat {
         // A full list must not keep the worker from its tasks.
         api.shard
             .as_leader(|office| office.workers.record(namespace, heartbeat).ok());
     }
     let begun = Instant::now();
-    let Some(Polled::Direct(DirectTask::Nexus(id))) = api.poll(poll, deadline).await? else {
+    let Some(Found::Direct(DirectTask::Nexus(id))) = admitted.wait(api).await? else {
         return Ok(Default::default());
     };
     let Some(Some(request)) = api.shard.as_leader(|office| office.nexus_tasks.take(&id)) else {
@@ -81,8 +63,12 @@ pub(crate) async fn respond_nexus_task_completed(
     let request = request.into_inner();
     let token = read_token(api, &request.namespace, &request.task_token).await?;
     let response = request.response.unwrap_or_default();
-    if let Some(nexus::response::Variant::StartOperation(start)) = &response.variant {
-        start.variant.as_ref().map(check_start).transpose()?;
+    if let Some(nexus::response::Variant::StartOperation(start)) = &response.variant
+        && let Some(start) = &start.variant
+    {
+        let limits = nexus_limits(&api.shard.view(), &request.namespace);
+        let limits = limits.map_err(|fault| convert_fault(&fault))?;
+        check_start(start, limits.token_bytes_max)?;
     }
     respond(api, &token, Ok(response)).await?;
     Ok(wire::RespondNexusTaskCompletedResponse {})
@@ -110,7 +96,7 @@ pub(crate) async fn respond_nexus_task_failed(
 }
 
 #[expect(deprecated, reason = "older SDKs answer in these forms")]
-fn check_start(start: &Variant) -> Result<(), Status> {
+fn check_start(start: &Variant, token_bytes_max: usize) -> Result<(), Status> {
     match start {
         Variant::AsyncSuccess(success) => {
             let tokens = [&success.operation_token, &success.operation_id];
@@ -121,8 +107,8 @@ fn check_start(start: &Variant) -> Result<(), Status> {
             {
                 // The spelling is Temporal's.
                 None => Err(invalid("missing opration token in response")),
-                Some(length) if length > OPERATION_TOKEN_BYTES_MAX => Err(invalid(format!(
-                    "operation token length exceeds allowed limit ({length}/{OPERATION_TOKEN_BYTES_MAX})"
+                Some(length) if length > token_bytes_max => Err(invalid(format!(
+                    "operation token length exceeds allowed limit ({length}/{token_bytes_max})"
                 ))),
                 Some(_) => Ok(()),
             }
@@ -157,4 +143,22 @@ async fn respond(api: &Api, token: &DirectToken, answer: Answer) -> Result<(), S
     let confirmed = api.shard.as_leader(respond).flatten();
     let confirmed = confirmed.ok_or_else(|| not_found(EXPIRED))?.await;
     confirmed.map_err(|_| convert_unavailable(Unavailable::Unknown))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_token_may_be_as_long_as_the_configured_limit() {
+        let start = |bytes| {
+            Variant::AsyncSuccess(nexus::start_operation_response::Async {
+                operation_token: "t".repeat(bytes),
+                ..Default::default()
+            })
+        };
+        assert!(check_start(&start(5_000), 5_000).is_ok());
+        let refused = check_start(&start(5_001), 5_000).unwrap_err();
+        assert!(refused.message().ends_with("(5001/5000)"), "{refused}");
+    }
 }

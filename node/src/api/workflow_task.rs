@@ -3,20 +3,19 @@
 use super::answer::{self, Events};
 use super::call::Call;
 use super::deliver::{Delivered, deliver};
-use super::deployment::register_poller;
 use super::message;
 use super::scaling;
 use super::status::not_found;
 use super::token::{self, AnyTask};
+use super::worker_poll::PollRequest;
 use super::{Api, RequiredState, validate};
-use crate::shard::{Class, DirectTask, Poll, Polled};
+use crate::shard::{Class, DirectTask, Found};
 use std::collections::BTreeMap;
 use steadfast_engine::effect::AssignedTask;
-use steadfast_engine::id::{QueueKey, TaskKind};
+use steadfast_engine::id::TaskKind;
 use steadfast_engine::mutation::TaskToken;
 use steadfast_engine::routing::poller_version;
 use steadfast_engine::{Mutation, Reply};
-use steadfast_proto::temporal::enums::v1::TaskQueueKind;
 use steadfast_proto::temporal::query::v1::WorkflowQuery;
 use steadfast_proto::temporal::workflowservice::v1 as wire;
 use tokio::time::Instant;
@@ -31,42 +30,20 @@ pub(crate) async fn poll_workflow_task_queue(
 ) -> Result<Response<wire::PollWorkflowTaskQueueResponse>, Status> {
     let call = Call::of(&request);
     let request = request.into_inner();
-    let deadline = call.worker_poll_deadline()?;
-    let namespace = api
-        .namespace(&request.namespace, RequiredState::Open)
-        .await?
-        .number;
-    let limits = api.limits()?;
-    let queue = validate::polled_task_queue(request.task_queue.as_ref(), &limits)?;
-    validate::id_length(&request.identity, "Identity", &limits)?;
-    let worker = validate::worker_version(
-        request.worker_version_capabilities.as_ref(),
-        request.deployment_options.as_ref(),
-    )?;
-    let sticky = queue.kind == i32::from(TaskQueueKind::Sticky);
-    let options = (
-        request.deployment_options.as_ref(),
-        &*request.worker_instance_key,
-    );
-    let polled = (queue, TaskKind::Workflow);
-    let _open = register_poller(api, &request.namespace, polled, options, deadline).await?;
-    let poll = Poll {
-        id: call.poll.unwrap_or_else(|| api.shard.next_poll_id()),
-        queue: QueueKey {
-            namespace,
-            kind: TaskKind::Workflow,
-            name: queue.name.clone(),
-        },
-        sticky,
+    let asked = PollRequest {
+        namespace: request.namespace,
+        task_queue: request.task_queue,
         identity: request.identity,
-        worker,
-        has_deployment_options: request.deployment_options.is_some(),
-        tasks_per_second: None,
+        capabilities: request.worker_version_capabilities,
+        options: request.deployment_options,
+        instance_key: request.worker_instance_key,
     };
+    let admitted = asked.admit(api, &call, TaskKind::Workflow).await?;
+    let (poll, sticky) = (&admitted.poll, admitted.poll.sticky);
     let (polled, version) = (poll.queue.clone(), poller_version(&poll.worker));
     let begun = Instant::now();
-    match api.poll(poll, deadline).await? {
-        Some(Polled::Task(AssignedTask::Workflow(task))) => {
+    match admitted.wait(api).await? {
+        Some(Found::Task(AssignedTask::Workflow(task))) => {
             let times = (task.scheduled_at, task.started_at);
             let mut response = workflow_task(api, task)?;
             let waited = begun.elapsed();
@@ -78,10 +55,8 @@ pub(crate) async fn poll_workflow_task_queue(
             )?;
             Ok(response)
         }
-        Some(Polled::Direct(DirectTask::Query(query, _))) => {
-            message::query_task(api, query, sticky)
-        }
-        Some(Polled::Task(AssignedTask::Activity(_)) | Polled::Direct(DirectTask::Nexus(_)))
+        Some(Found::Direct(DirectTask::Query(query, _))) => message::query_task(api, query, sticky),
+        Some(Found::Task(AssignedTask::Activity(_)) | Found::Direct(DirectTask::Nexus(_)))
         | None => Ok(Response::new(Default::default())),
     }
 }

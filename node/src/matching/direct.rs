@@ -4,7 +4,7 @@
 use super::line::{Line, Waiter};
 use super::{Matching, State};
 use crate::queries::QueryTask;
-use crate::shard::{Polled, Unavailable};
+use crate::shard::{Found, Unavailable};
 use std::borrow::Cow;
 use steadfast_engine::deployment::{QueueRouting, VersionId, ramp_hash};
 use steadfast_engine::id::QueueKey;
@@ -15,7 +15,7 @@ pub(super) const DIRECT_OF_LIST_MAX: usize = 1_000;
 
 /// A task that needs no claim.
 #[derive(Debug)]
-pub enum DirectTask {
+pub(crate) enum DirectTask {
     /// A query that comes without a workflow task.
     Query(QueryTask, Route),
     /// The id of a Nexus task. The office has its request.
@@ -113,9 +113,9 @@ impl State {
             && let Some(waiter) = line.waiting.remove(at)
         {
             self.waiting -= 1;
-            match waiter.answer.send(Polled::Direct(task)) {
-                Ok(()) | Err(Polled::Task(_)) => return,
-                Err(Polled::Direct(back)) => task = back,
+            match waiter.answer.send(Found::Direct(task)) {
+                Ok(()) | Err(Found::Task(_)) => return,
+                Err(Found::Direct(back)) => task = back,
             }
         }
         line.direct.push_back(task);
@@ -130,7 +130,7 @@ impl Line {
         let Some(task) = at.and_then(|at| self.direct.remove(at)) else {
             return Some(waiter);
         };
-        if let Err(Polled::Direct(task)) = waiter.answer.send(Polled::Direct(task)) {
+        if let Err(Found::Direct(task)) = waiter.answer.send(Found::Direct(task)) {
             self.direct.push_front(task);
         }
         None

@@ -2,11 +2,10 @@
 
 use super::limiter::Limiter;
 use super::rates::{Rates, WINDOW};
-use super::{BacklogScan, DirectTask, SeenPoller};
-use crate::shard::{Poll, Polled};
+use super::{BacklogScan, DirectTask, SeenPoller, Visit};
+use crate::shard::{Found, Poll};
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::time::Duration;
-use steadfast_engine::Timestamp;
 use steadfast_engine::deployment::{QueueRouting, VersionId};
 use steadfast_engine::id::{PollId, WorkerVersion};
 use tokio::sync::oneshot;
@@ -27,7 +26,7 @@ pub(super) struct Waiter {
     /// The version whose tasks the poll gets.
     pub(super) version: Option<VersionId>,
     pub(super) deadline: Instant,
-    pub(super) answer: oneshot::Sender<Polled>,
+    pub(super) answer: oneshot::Sender<Found>,
 }
 
 /// The polls of one queue, oldest first, and the workers that sent polls.
@@ -57,15 +56,15 @@ pub(super) struct Line {
 
 impl Line {
     /// Records a poll and its worker.
-    pub(super) fn see(&mut self, poll: &Poll, last_access: Timestamp) {
+    pub(super) fn see(&mut self, poll: &Poll, visit: Visit) {
         let now = Instant::now();
         self.last_poll = Some(now);
         let key = (poll.identity.clone(), VersionId::of_worker(&poll.worker));
         let seen = SeenPoller {
             identity: poll.identity.clone(),
-            last_access,
+            last_access: visit.at,
             worker: poll.worker.clone(),
-            has_deployment_options: poll.has_deployment_options,
+            has_deployment_options: visit.has_deployment_options,
         };
         self.pollers.insert(key, (now, seen));
         if self.pollers.len() > POLLERS_MAX

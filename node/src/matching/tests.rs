@@ -12,6 +12,11 @@ fn queue() -> QueueKey {
     }
 }
 
+const VISIT: Visit = Visit {
+    at: Timestamp(1),
+    has_deployment_options: false,
+};
+
 fn poll(sequence: u64) -> Poll {
     Poll {
         id: PollId { boot: 1, sequence },
@@ -19,7 +24,6 @@ fn poll(sequence: u64) -> Poll {
         sticky: false,
         identity: format!("worker-{sequence}"),
         worker: WorkerVersion::default(),
-        has_deployment_options: false,
         tasks_per_second: None,
     }
 }
@@ -43,11 +47,9 @@ fn task() -> AssignedTask {
     })
 }
 
-fn waiting(matching: &Matching, sequence: u64, seconds: u64) -> oneshot::Receiver<Polled> {
+fn waiting(matching: &Matching, sequence: u64, seconds: u64) -> oneshot::Receiver<Found> {
     let deadline = Instant::now() + Duration::from_secs(seconds);
-    matching
-        .register(&poll(sequence), deadline, Timestamp(1))
-        .unwrap()
+    matching.register(&poll(sequence), deadline, VISIT).unwrap()
 }
 
 /// Looks at the backlog and finds this many tasks.
@@ -81,7 +83,7 @@ async fn a_poll_is_given_to_one_proposal_only() {
     assert!(matching.reserve(&queue()).pop().is_none());
     assert!(claim_queued(&matching).is_none());
     assert_eq!(matching.assign(one.poll, &task()), Some(Ok(())));
-    assert!(matches!(first.try_recv(), Ok(Polled::Task(_))));
+    assert!(matches!(first.try_recv(), Ok(Found::Task(_))));
     assert_eq!(matching.assign(one.poll, &task()), None, "answered once");
 }
 
@@ -188,7 +190,7 @@ async fn a_task_left_to_a_claim_that_took_another_one_is_looked_for_again() {
         "the second task waits"
     );
     assert_eq!(matching.assign(claim.poll, &task()), Some(Ok(())));
-    assert!(matches!(first.try_recv(), Ok(Polled::Task(_))));
+    assert!(matches!(first.try_recv(), Ok(Found::Task(_))));
     assert_eq!(look(&matching, 1).len(), 1);
 }
 
@@ -220,7 +222,7 @@ async fn a_sticky_task_whose_polls_left_before_the_look_is_watched() {
         ..poll(1)
     };
     let deadline = Instant::now() + Duration::from_secs(60);
-    let answer = matching.register(&poll, deadline, Timestamp(1)).unwrap();
+    let answer = matching.register(&poll, deadline, VISIT).unwrap();
     matching.task_queued(&sticky);
     drop(answer);
     let before = matching.begin_backlog_scans(&sticky).pop().unwrap();
@@ -247,7 +249,7 @@ async fn a_limited_queue_gives_no_more_than_its_rate() {
             tasks_per_second: Some(2.0),
             ..poll(sequence)
         };
-        answers.push(matching.register(&limited, deadline, Timestamp(1)));
+        answers.push(matching.register(&limited, deadline, VISIT));
     }
     let taken = || std::iter::from_fn(|| matching.reserve(&queue()).pop()).count();
     assert_eq!(taken(), 2);
@@ -275,8 +277,8 @@ fn poll_of(name: usize, sequence: usize) -> Poll {
     poll
 }
 
-fn register(matching: &Matching, poll: &Poll) -> Result<oneshot::Receiver<Polled>, Unavailable> {
-    matching.register(poll, Instant::now() + Duration::from_secs(60), Timestamp(1))
+fn register(matching: &Matching, poll: &Poll) -> Result<oneshot::Receiver<Found>, Unavailable> {
+    matching.register(poll, Instant::now() + Duration::from_secs(60), VISIT)
 }
 
 #[tokio::test(start_paused = true)]
@@ -369,7 +371,7 @@ fn version(build: usize) -> VersionId {
     VersionId::new("d", &build.to_string())
 }
 
-fn waiting_as(matching: &Matching, sequence: u64, build: usize) -> oneshot::Receiver<Polled> {
+fn waiting_as(matching: &Matching, sequence: u64, build: usize) -> oneshot::Receiver<Found> {
     let mut poll = poll(sequence);
     poll.worker = WorkerVersion {
         build_id: build.to_string(),
@@ -377,7 +379,7 @@ fn waiting_as(matching: &Matching, sequence: u64, build: usize) -> oneshot::Rece
         deployment_name: "d".into(),
     };
     let deadline = Instant::now() + Duration::from_secs(60);
-    matching.register(&poll, deadline, Timestamp(1)).unwrap()
+    matching.register(&poll, deadline, VISIT).unwrap()
 }
 
 #[tokio::test(start_paused = true)]
@@ -418,7 +420,7 @@ async fn a_direct_task_waits_for_its_version_and_follows_the_routing() {
     matching.offer_direct(&queue(), task, current(1)).unwrap();
     assert!(second.try_recv().is_err());
     assert!(matching.set_routing(&queue(), current(2)));
-    assert!(matches!(second.try_recv(), Ok(Polled::Direct(_))));
+    assert!(matches!(second.try_recv(), Ok(Found::Direct(_))));
     assert!(unversioned.try_recv().is_err());
 }
 

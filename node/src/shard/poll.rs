@@ -2,7 +2,8 @@
 
 use super::effect::token;
 use super::{Core, Office, Unavailable};
-use crate::matching::DirectTask;
+use crate::matching::{DirectTask, Visit};
+use crate::queries::QueryTask;
 use std::time::Duration;
 use steadfast_engine::effect::AssignedTask;
 use steadfast_engine::id::{PollId, QueueKey, TaskKind, WorkerVersion};
@@ -21,15 +22,22 @@ pub struct Poll {
     pub sticky: bool,
     pub identity: String,
     pub worker: WorkerVersion,
-    /// Whether the request had deployment options. Lists of pollers show them.
-    pub has_deployment_options: bool,
     /// The worker's limit for the whole queue.
     pub tasks_per_second: Option<f64>,
 }
 
-/// The result of a poll.
+/// The result of [`Shard::poll`](super::Shard::poll).
 #[derive(Debug)]
 pub enum Polled {
+    /// A claimed task.
+    Task(AssignedTask),
+    /// A query that comes without a workflow task.
+    Query(QueryTask),
+}
+
+/// The result of a poll for any kind of task.
+#[derive(Debug)]
+pub(crate) enum Found {
     /// A claimed task.
     Task(AssignedTask),
     Direct(DirectTask),
@@ -40,22 +48,26 @@ struct Registered<'a> {
     core: &'a Core,
     queue: QueueKey,
     poll: PollId,
-    answer: oneshot::Receiver<Polled>,
+    answer: oneshot::Receiver<Found>,
 }
 
 impl Core {
     pub(super) async fn poll(
         &self,
         poll: Poll,
+        has_deployment_options: bool,
         deadline: Instant,
-    ) -> Result<Option<Polled>, Unavailable> {
+    ) -> Result<Option<Found>, Unavailable> {
         self.wait_for_office().await?;
         if self.ending.is_cancelled() {
             return Ok(None);
         }
-        let now = self.time.clock().wall();
+        let visit = Visit {
+            at: self.time.clock().wall(),
+            has_deployment_options,
+        };
         let answer = self.as_leader(|office| {
-            let answer = office.matching.register(&poll, deadline, now)?;
+            let answer = office.matching.register(&poll, deadline, visit)?;
             match poll.queue.kind {
                 TaskKind::Workflow | TaskKind::Activity => self.request_claims(office, &poll.queue),
                 TaskKind::Nexus => office.calls.polled(&poll.queue),
@@ -81,7 +93,7 @@ impl Core {
 }
 
 impl Registered<'_> {
-    async fn wait(&mut self, deadline: Instant) -> Result<Option<Polled>, Unavailable> {
+    async fn wait(&mut self, deadline: Instant) -> Result<Option<Found>, Unavailable> {
         tokio::select! {
             biased;
             // The sender is gone when this node has left its office.
@@ -113,16 +125,16 @@ impl Drop for Registered<'_> {
         self.leave_line();
         match self.answer.try_recv() {
             // Each node returns the tasks of its own polls.
-            Ok(Polled::Task(task)) if self.poll.boot == self.core.boot => {
+            Ok(Found::Task(task)) if self.poll.boot == self.core.boot => {
                 self.core
                     .return_task(token(&task).clone(), "its call was dropped");
             }
-            Ok(Polled::Direct(task)) => {
+            Ok(Found::Direct(task)) => {
                 // Without an office the task has ended as well.
                 self.core
                     .as_leader(|office| office.matching.return_direct(&self.queue, task));
             }
-            Ok(Polled::Task(_)) | Err(_) => {}
+            Ok(Found::Task(_)) | Err(_) => {}
         }
     }
 }

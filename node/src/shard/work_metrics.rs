@@ -1,6 +1,6 @@
 //! Feeds the metrics of task queues and workflows, on the leader.
 
-use super::{Core, Polled, View};
+use super::{Core, Found, View};
 use crate::telemetry::{LABELS_MAX, Page, task_type};
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -17,15 +17,15 @@ const COUNTED_TASKS_MAX: usize = 50_000;
 const BACKLOG_MAX: usize = 10_000;
 
 impl Core {
-    pub(super) fn count_poll(&self, queue: QueueKey, is_sticky: bool, polled: Option<&Polled>) {
+    pub(super) fn count_poll(&self, queue: QueueKey, is_sticky: bool, polled: Option<&Found>) {
         let waited = polled.map(|polled| match polled {
-            Polled::Task(AssignedTask::Workflow(task)) => {
+            Found::Task(AssignedTask::Workflow(task)) => {
                 between(task.scheduled_at, task.started_at)
             }
-            Polled::Task(AssignedTask::Activity(task)) => {
+            Found::Task(AssignedTask::Activity(task)) => {
                 between(task.attempt_scheduled_at, task.started_at)
             }
-            Polled::Direct(_) => Duration::ZERO,
+            Found::Direct(_) => Duration::ZERO,
         });
         let number = queue.namespace;
         let name = || name_of(&self.view(), number);

@@ -206,7 +206,6 @@ impl Client {
             sticky: false,
             identity: "worker".into(),
             worker: WorkerVersion::default(),
-            has_deployment_options: false,
             tasks_per_second: None,
         };
         match leader.poll(poll, Instant::now() + POLL).await {
@@ -222,7 +221,7 @@ impl Client {
                 self.activity(&leader, task.token).await
             }
             // A node that stops answers at once, so wait before the next poll.
-            Ok(Some(Polled::Direct(_)) | None) => sleep(PAUSE).await,
+            Ok(Some(Polled::Query(_)) | None) => sleep(PAUSE).await,
             Err(unavailable) => {
                 self.trace.line(|| format!("worker: {unavailable}"));
                 sleep(PAUSE).await;

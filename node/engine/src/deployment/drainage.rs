@@ -29,7 +29,7 @@ pub fn set_pinned(
     }
 }
 
-/// Makes an inactive or drained version drain again, because an override or a reset pins a run to it.
+/// Makes an inactive or drained version drain again, because a run becomes pinned to it.
 pub fn reactivate(
     set: &mut WriteSet<'_>,
     namespace: NamespaceNumber,

@@ -85,16 +85,7 @@ impl Execution<'_, '_> {
         Ok(())
     }
 
-    /// Makes the version of the run's override drain again, if it is drained or inactive.
-    pub(crate) fn reactivate_override(&mut self) -> Result<(), Fault> {
-        let chosen = self.run.version_override();
-        match chosen.as_ref().and_then(|chosen| chosen.version()) {
-            Some(version) => deployment::reactivate(self.set, self.run.run.namespace, version),
-            None => Ok(()),
-        }
-    }
-
-    /// Does the same for the version of a run that a reset has opened again.
+    /// Makes the version to which the run is pinned drain again, if it is drained or inactive.
     pub(crate) fn reactivate_pin(&mut self) -> Result<(), Fault> {
         match self.run.behavior().pin() {
             Some(version) => deployment::reactivate(self.set, self.run.run.namespace, version),

@@ -35,7 +35,7 @@ pub(super) fn open_new_run<'set, 'tables>(
     new_run: NewRun,
 ) -> Result<Execution<'set, 'tables>, Fault> {
     let mut execution = Execution::open(set, new_run.opening)?;
-    execution.reactivate_override()?;
+    execution.reactivate_pin()?;
     Ok(execution)
 }
 

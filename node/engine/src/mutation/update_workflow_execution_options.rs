@@ -89,7 +89,7 @@ pub(super) fn update(
     execution.add_or_buffer(event)?;
     apply_options(execution, &after)?;
     if after.versioning_override != before.versioning_override {
-        execution.reactivate_override()?;
+        execution.reactivate_pin()?;
     }
     Ok(after)
 }

@@ -21,7 +21,6 @@ fn poll(shard: &Shard) -> Poll {
         sticky: false,
         identity: "worker".to_owned(),
         worker: WorkerVersion::default(),
-        has_deployment_options: false,
         tasks_per_second: None,
     }
 }
@@ -67,7 +66,11 @@ async fn a_late_task_for_a_poll_of_a_lost_office_goes_back_to_its_queue() {
     let (office, queue) = core.take_office();
     let poll = poll(&shard);
     let minute = Instant::now() + Duration::from_secs(60);
-    let answer = office.matching.register(&poll, minute, Timestamp(0));
+    let visit = crate::matching::Visit {
+        at: Timestamp(0),
+        has_deployment_options: false,
+    };
+    let answer = office.matching.register(&poll, minute, visit);
     let reservation = office
         .matching
         .reserve(&poll.queue)

@@ -207,3 +207,17 @@ fn a_reset_that_opens_a_pinned_run_makes_its_drained_version_drain_again() {
     world.reset_with(8, 0).unwrap();
     assert_eq!(status(&world), Some(Status::Draining));
 }
+
+#[test]
+fn a_run_that_returns_to_its_drained_version_makes_it_drain_again() {
+    let mut world = World::after_first_task(completion("1", PINNED, Vec::new()));
+    world.set_current("2");
+    world.set_override(pinned("2"));
+    let namespace = world.newest_run("main").run.namespace;
+    let status = |world: &World| version_status(&world.memory, namespace, &version("1")).unwrap();
+    while status(&world) != Some(Status::Drained) {
+        world.fire();
+    }
+    world.set_override(None);
+    assert_eq!(status(&world), Some(Status::Draining));
+}

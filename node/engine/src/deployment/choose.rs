@@ -75,15 +75,17 @@ impl Open<'_, '_> {
         };
         let version = match self.version(build_id)? {
             Some(version) => version,
-            None if choice.allow_no_pollers => self.add_version(build_id)?,
+            None if choice.allow_no_pollers => {
+                self.check_manager()?;
+                self.add_version(build_id)?
+            }
             None => {
                 let name = &self.deployment.name;
                 let text = format!("build ID '{build_id}' not found in Worker Deployment '{name}'");
                 return Err(Refusal::NotFound(text).into());
             }
         };
-        // As in Temporal, a new version stays although the call is refused.
-        self.check_manager().map_err(Stop::RefusedWithChanges)?;
+        self.check_manager()?;
         let current = self.deployment.routing.current.as_deref();
         let Some(current) = current
             .filter(|_| !has_slot)
@@ -94,6 +96,7 @@ impl Open<'_, '_> {
         for (name, kind) in choice.active_queues.difference(&version.queues) {
             let queue = QueueKey::new(self.namespace, *kind, name);
             if queue_routing(self.set, &queue)?.current.as_ref() == Some(&current) {
+                // As in Temporal, a new version stays although the call is refused.
                 return Err(Stop::RefusedWithChanges(Refusal::FailedPrecondition(
                     format!(
                         "proposed {slot} version '{}' is missing active task queues from the current \

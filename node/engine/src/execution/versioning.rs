@@ -60,6 +60,10 @@ impl Execution<'_, '_> {
         let is_plain = self.run.has_no_versioning() && *worker == CompletingWorker::default();
         if !is_plain && self.set.follows(Rule::WorkerDeployments) {
             self.change_versioning(|run| run.take_version_of(worker))?;
+            if self.run.is_in_transition() {
+                // The next task goes to another version than this worker's.
+                self.run.sticky = None;
+            }
             self.write_version_attributes(worker.version.as_ref())?;
             if self.run.behavior() != Behavior::Unversioned {
                 return Ok(());

@@ -91,12 +91,15 @@ fn inherit_on_queue(
     Ok(())
 }
 
-/// Handles a retry or the next run of a cron schedule. Both keep the override.
+/// Handles a retry or the next run of a cron schedule. Both keep an override that pins.
 fn repeat(source: &Run, heir: Heir, started: &mut Started) {
     let had_pin = started.inherited_pinned_version.take().is_some();
     let info = started.inherited_auto_upgrade_info.take();
     let declined = started.declined_target_version_upgrade.take();
-    started.versioning_override = source.version_override().map(|it| it.to_proto());
+    let pinning = source
+        .version_override()
+        .filter(|it| it.version().is_some());
+    started.versioning_override = pinning.map(|it| it.to_proto());
     if heir == Heir::CronRun {
         return;
     }

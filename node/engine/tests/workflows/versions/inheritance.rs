@@ -4,6 +4,7 @@ use super::overrides::pinned;
 use super::{AUTO, PINNED, completion, queue};
 use crate::story::{command, complete_workflow};
 use crate::world::World;
+use steadfast_engine::routing::VersionOverride;
 use steadfast_proto::temporal::command::v1::command::Attributes;
 use steadfast_proto::temporal::command::v1::{
     Command, ContinueAsNewWorkflowExecutionCommandAttributes,
@@ -153,6 +154,22 @@ fn a_retry_and_a_cron_run_keep_an_override_but_not_the_pin_of_a_worker() {
         world.await_first_task();
         world.only_for(if is_overridden { "1" } else { "2" });
     }
+}
+
+#[test]
+fn a_retry_loses_an_auto_upgrade_override() {
+    let mut world = World::new().with_versions();
+    let start = world.start_with("main", |start| {
+        start.retry_policy = Some(Default::default());
+        start.versioning_override = Some(VersionOverride::AutoUpgrade.to_proto());
+    });
+    start.unwrap();
+    world.run_task("1", completion("1", PINNED, fail_workflow()));
+    world.await_first_task();
+    world.run_task("1", completion("1", PINNED, Vec::new()));
+    world.set_current("2");
+    world.signal("one").unwrap();
+    world.only_for("1");
 }
 
 #[test]

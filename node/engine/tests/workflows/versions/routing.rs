@@ -1,5 +1,6 @@
 //! Current and ramping versions, behaviors, transitions, sticky queues and activities.
 
+use super::overrides::pinned;
 use super::{AUTO, PINNED, activity, completion, poller, sticky, version};
 use crate::story::{complete_workflow, start_request, workflow_queue};
 use crate::world::World;
@@ -117,6 +118,23 @@ fn a_large_backlog_moves_in_slices_and_keeps_its_order_and_age() {
 }
 
 #[test]
+fn one_mutation_moves_64_activities_of_a_run_and_the_next_moves_the_rest() {
+    let (queue, to) = (poller("2", TaskKind::Activity, "q").queue, version("2"));
+    let moved = |world: &World| {
+        let list = queue.list(Some(&to));
+        list_backlog(&world.memory, list, usize::MAX).unwrap().count
+    };
+    for (count, later_mutations) in [(64_usize, 0_usize), (65, 1)] {
+        let activities = (0..count).map(|id| activity(&id.to_string(), "q", false));
+        let mut world = World::after_first_task(completion("1", PINNED, activities.collect()));
+        world.set_override(pinned("2"));
+        assert_eq!(moved(&world), 64);
+        assert_eq!(world.settle(), later_mutations);
+        assert_eq!(moved(&world), count);
+    }
+}
+
+#[test]
 fn an_activity_waits_until_its_workflow_has_moved() {
     let activities = vec![activity("a", "q", false), activity("b", "q", false)];
     let mut world = World::after_first_task(completion("1", AUTO, activities));
@@ -187,4 +205,15 @@ fn an_older_engine_gives_every_task_to_every_worker() {
     world.complete_with(&task.token, done).unwrap();
     world.signal("one").unwrap();
     assert!(world.task_of("2", "q").is_some());
+}
+
+#[test]
+fn a_completion_that_does_not_end_the_transition_keeps_no_sticky_queue() {
+    let mut world = World::new().with_versions();
+    world.start();
+    world.run_task("1", sticky(completion("2", AUTO, Vec::new())));
+    let (events, _) = world.history(&world.newest_run("main").run);
+    let scheduled = format!("{:?}", events.last().unwrap());
+    assert!(scheduled.contains("WorkflowTaskScheduled"), "{scheduled}");
+    assert!(scheduled.contains("kind: Normal"), "{scheduled}");
 }

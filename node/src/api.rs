@@ -31,6 +31,7 @@ mod operator_service;
 mod oversize;
 mod page;
 mod pause;
+mod poll_request;
 mod quarantine;
 mod reflection;
 mod route;
@@ -53,7 +54,6 @@ mod validate;
 mod visibility;
 mod worker;
 mod worker_list;
-mod worker_poll;
 mod workflow_options;
 mod workflow_task;
 

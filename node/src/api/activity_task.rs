@@ -3,10 +3,10 @@
 use super::answer;
 use super::call::Call;
 use super::deliver::{Delivered, deliver};
+use super::poll_request::PollRequest;
 use super::scaling;
 use super::status::{invalid, not_found};
 use super::token::{self, AnyTask};
-use super::worker_poll::PollRequest;
 use super::{Api, RequiredState, validate};
 use crate::shard::{Class, Found};
 use prost::Message;

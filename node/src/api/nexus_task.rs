@@ -1,9 +1,9 @@
 //! The polls and answers of Nexus workers.
 
 use super::call::Call;
+use super::poll_request::PollRequest;
 use super::status::{convert_fault, convert_unavailable, invalid, not_found};
 use super::token::{self, AnyTask, DirectToken};
-use super::worker_poll::PollRequest;
 use super::{Api, scaling};
 use crate::nexus_tasks::Answer;
 use crate::shard::{DirectTask, Found, Office, Unavailable};

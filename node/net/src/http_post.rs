@@ -47,7 +47,7 @@ pub async fn post(
     };
     let mut builder = http1::Builder::new();
     let handshake = builder
-        .max_buf_size(HEAD_BYTES_MAX)
+        .max_header_size(HEAD_BYTES_MAX)
         .handshake(TokioIo::new(stream));
     let (mut sender, driver) = handshake.await.map_err(failed)?;
     let exchange = async move {
@@ -72,4 +72,40 @@ pub async fn post(
     }
     // The connection has ended, so the rest of the answer or the error is there at once.
     exchange.await
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use tokio::io::{AsyncReadExt, AsyncWriteExt};
+    use tokio::net::TcpListener;
+
+    /// Calls a server of the test whose answer has a head of this size.
+    async fn answer_with(head_bytes: usize) -> Result<Response<Bytes>, PostError> {
+        let (start, end) = ("HTTP/1.1 200 OK\r\ncontent-length: 0\r\na: ", "\r\n\r\n");
+        let value = "b".repeat(head_bytes - start.len() - end.len());
+        let head = format!("{start}{value}{end}");
+        let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+        let address = listener.local_addr().unwrap().to_string();
+        let serve = async {
+            let (mut socket, _) = listener.accept().await.unwrap();
+            socket.read_u8().await.unwrap();
+            socket.write_all(head.as_bytes()).await.unwrap();
+            socket.shutdown().await.ok();
+            // A close with unread bytes would reset the connection.
+            socket
+        };
+        let request = Request::post("/").body(Bytes::new()).unwrap();
+        let sent = Box::pin(post(&address, false, request, 0));
+        let (answer, _socket) = tokio::join!(sent, serve);
+        answer
+    }
+
+    #[tokio::test]
+    async fn a_head_with_one_byte_too_many_fails_the_request() {
+        let full = answer_with(HEAD_BYTES_MAX).await.unwrap();
+        assert_eq!(full.status(), http::StatusCode::OK);
+        let error = answer_with(HEAD_BYTES_MAX + 1).await.unwrap_err();
+        assert!(error.to_string().contains("head is too large"), "{error}");
+    }
 }

@@ -136,3 +136,33 @@ async fn send(
         Err(_) => Err(call_error("request timed out", true)),
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::AllowedAddresses;
+    use serde_json::json;
+    use tokio::net::TcpListener;
+
+    /// Calls a server of the test that answers with a body of this size.
+    async fn answer_with(bytes: usize) -> Result<Answer, Failure> {
+        let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+        let socket = listener.local_addr().unwrap().to_string();
+        let handler = move || async move { vec![b' '; bytes] };
+        let router: axum::Router = axum::Router::new().fallback(handler);
+        tokio::spawn(axum::serve(listener, router).into_future());
+        let url = format!("http://{socket}");
+        let patterns = json!([{"Pattern": socket, "AllowInsecure": true}]);
+        let address = AllowedAddresses::from_json(&patterns).check(&url).unwrap();
+        send(&address, "/", Message::default(), Duration::from_secs(60)).await
+    }
+
+    #[tokio::test]
+    async fn an_answer_with_one_byte_too_many_fails_the_call_for_good() {
+        let full = answer_with(BODY_BYTES_MAX).await.unwrap();
+        assert_eq!(full.message.body.len(), BODY_BYTES_MAX);
+        let large = answer_with(BODY_BYTES_MAX + 1).await;
+        let failure = call_error("http: response body too large", false);
+        assert_eq!(large.err(), Some(failure));
+    }
+}

@@ -92,3 +92,77 @@ impl Port {
         Ok(answer)
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use std::convert::Infallible;
+    use std::future::{Ready, ready};
+    use std::task::{Context, Poll};
+    use tonic::body::Body as GrpcBody;
+    use tonic::codegen::Service;
+
+    /// Stands for the layers of a node. Answers each call with the status 200.
+    #[derive(Clone)]
+    struct Layers;
+
+    impl Service<http::Request<GrpcBody>> for Layers {
+        type Response = http::Response<GrpcBody>;
+        type Error = Infallible;
+        type Future = Ready<Result<http::Response<GrpcBody>, Infallible>>;
+
+        fn poll_ready(&mut self, _: &mut Context<'_>) -> Poll<Result<(), Infallible>> {
+            Poll::Ready(Ok(()))
+        }
+
+        fn call(&mut self, _: http::Request<GrpcBody>) -> Self::Future {
+            let reply = Reply::from(Answer::empty(200)).encode_to_vec();
+            let mut frame = vec![0, 0, 0, 0, u8::try_from(reply.len()).unwrap()];
+            frame.extend(reply);
+            let response = http::Response::builder().header("grpc-status", "0");
+            ready(Ok(response.body(GrpcBody::new(Body::from(frame))).unwrap()))
+        }
+    }
+
+    /// Sends a completion with a header `a` for each value. Returns the status or the refusal.
+    async fn complete(values: Vec<String>, body_bytes: usize) -> Result<u16, String> {
+        let mut request = http::Request::post("/nexus/callback");
+        for value in values {
+            request = request.header("a", value);
+        }
+        let (head, ()) = request.body(()).unwrap().into_parts();
+        let mut body = Body::from(vec![b' '; body_bytes]);
+        let port = Port {
+            stack: Stack::new(Layers),
+            room: Arc::default(),
+        };
+        match port.answer(&head, &mut body).await {
+            Ok(answer) => Ok(answer.status),
+            Err(status) => Err(status.message().to_owned()),
+        }
+    }
+
+    #[tokio::test]
+    async fn a_head_with_one_byte_or_one_header_too_many_is_refused() {
+        // The name, the colon, the line break, the tag and the length take 7 bytes.
+        let long = |bytes: usize| vec!["b".repeat(bytes - 7)];
+        let many = |count: usize| vec!["b".to_owned(); count];
+        for (full, large) in [
+            (long(HEAD_BYTES_MAX), long(HEAD_BYTES_MAX + 1)),
+            (many(HEADERS_MAX), many(HEADERS_MAX + 1)),
+        ] {
+            assert_eq!(complete(full, 0).await, Ok(200));
+            let refusal = complete(large, 0).await.unwrap_err();
+            assert!(refusal.contains("exceeds the limit"), "{refusal}");
+        }
+    }
+
+    #[tokio::test]
+    async fn a_call_with_one_byte_too_many_is_refused() {
+        // The tag and the length take 5 bytes.
+        let body_bytes = CALL_BYTES_MAX - 5;
+        assert_eq!(complete(Vec::new(), body_bytes).await, Ok(200));
+        let refusal = complete(Vec::new(), body_bytes + 1).await.unwrap_err();
+        assert_eq!(refusal, "http: request body too large");
+    }
+}

@@ -59,6 +59,25 @@ fn a_header_with_one_link_too_many_is_refused() {
 }
 
 #[test]
+fn a_message_with_one_header_too_many_is_refused() {
+    let read = |count: usize| {
+        let message = Message::from_head("a:b\n".repeat(count).as_bytes(), Default::default());
+        message.map(|it| it.headers.len())
+    };
+    assert_eq!((read(200), read(201)), (Some(200), None));
+}
+
+#[test]
+fn a_failure_with_one_entry_of_metadata_too_many_is_refused() {
+    let read = |count: usize| {
+        let entries: Vec<_> = (0..count).map(|key| format!(r#""{key}":"v""#)).collect();
+        let text = format!(r#"{{"metadata":{{{}}}}}"#, entries.join(","));
+        failure::from_json(text.as_bytes()).map(|it| it.metadata.len())
+    };
+    assert_eq!((read(1_000), read(1_001)), (Some(1_000), None));
+}
+
+#[test]
 fn a_long_chain_of_causes_is_cut() {
     for (sent, kept) in [(80, 80), (81, 80), (5_000, 80)] {
         let text = r#"{"message":"m","cause":"#.repeat(sent) + "null" + &"}".repeat(sent);

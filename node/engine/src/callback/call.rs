@@ -109,3 +109,22 @@ pub(crate) fn retry_due(set: &mut WriteSet<'_>, call: &CallRef, attempt: i32) ->
     }
     Ok(())
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_text_with_one_byte_too_many_loses_its_last_character() {
+        let kept = |message: String| {
+            text_of(&Failure {
+                message,
+                ..Failure::default()
+            })
+        };
+        let start = "x".repeat(FAILURE_BYTES_MAX - 1);
+        assert_eq!(kept(format!("{start}a")), format!("{start}a"));
+        assert_eq!(kept(format!("{start}ab")), format!("{start}a"));
+        assert_eq!(kept(format!("{start}é")), start);
+    }
+}

@@ -152,3 +152,44 @@ fn check_size(what: &str, message: &impl Message) -> Result<(), Refusal> {
         "the {what} of a version exceeds the limit of {ATTACHED_BYTES_MAX} bytes"
     )))
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use steadfast_proto::temporal::compute::v1::ComputeProvider;
+
+    fn config(name_bytes: usize, type_bytes: usize, endpoint_bytes: usize) -> ComputeConfig {
+        let provider = ComputeProvider {
+            r#type: "t".repeat(type_bytes),
+            nexus_endpoint: "e".repeat(endpoint_bytes),
+            ..ComputeProvider::default()
+        };
+        let group = Group {
+            provider: Some(provider),
+            ..Group::default()
+        };
+        let scaling_groups = BTreeMap::from([("n".repeat(name_bytes), group)]);
+        ComputeConfig { scaling_groups }
+    }
+
+    #[test]
+    fn a_group_name_or_a_provider_type_with_one_byte_too_many_is_refused() {
+        let most = NAME_BYTES_MAX;
+        assert_eq!(check(&config(most, most, 0)), Ok(()));
+        for long in [config(most + 1, 1, 0), config(1, most + 1, 0)] {
+            let refusal = check(&long).unwrap_err().to_string();
+            assert!(refusal.contains("more than 255 bytes"), "{refusal}");
+        }
+    }
+
+    #[test]
+    fn a_compute_config_with_one_byte_too_many_is_refused() {
+        let most = ATTACHED_BYTES_MAX;
+        let other_bytes = config(1, 1, most).encoded_len() - most;
+        let full = config(1, 1, most - other_bytes);
+        assert_eq!((full.encoded_len(), check(&full)), (most, Ok(())));
+        let large = config(1, 1, most - other_bytes + 1);
+        let refusal = check(&large).unwrap_err().to_string();
+        assert!(refusal.contains("limit of 262144 bytes"), "{refusal}");
+    }
+}

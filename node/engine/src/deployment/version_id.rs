@@ -133,3 +133,23 @@ fn check_name(name: &str, field: &str, forbidden: &[char]) -> Result<(), Refusal
     };
     Err(Refusal::InvalidArgument(problem))
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_name_with_one_byte_too_many_is_refused_and_fits_no_key() {
+        let (full, long) = ("n".repeat(NAME_BYTES_MAX), "n".repeat(NAME_BYTES_MAX + 1));
+        let id = VersionId::new(&full, &full);
+        assert_eq!((id.check(), id.fits_keys()), (Ok(()), true));
+        for (id, field) in [
+            (VersionId::new(&long, "b"), "WorkerDeploymentName"),
+            (VersionId::new("d", &long), "BuildID"),
+        ] {
+            let text = format!("size of {field} larger than the maximum allowed");
+            assert_eq!(id.check(), Err(Refusal::InvalidArgument(text)));
+            assert!(!id.fits_keys());
+        }
+    }
+}

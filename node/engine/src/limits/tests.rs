@@ -148,6 +148,11 @@ fn each_bound_can_be_reached_and_none_exceeded() {
         ("system.namespaceMinRetentionLocal", 3_153_600_000),
         ("history.mutationBudget", 100_000),
         ("limit.maxIDLength", 4_000),
+        ("limit.endpointNameMaxLength", 1_000),
+        (
+            "component.nexusoperations.limit.operation.concurrency",
+            2_000,
+        ),
     ] {
         assert_eq!(check_entries(key, &most.to_string()), Ok(()));
         let refused = check_entries(key, &(most + 1).to_string()).unwrap_err();

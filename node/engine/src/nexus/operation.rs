@@ -349,3 +349,29 @@ pub(super) fn call_error(message: &str, non_retryable: bool) -> Failure {
 pub(super) fn plain_links(links: &[Proto<Link>]) -> Vec<Link> {
     links.iter().map(|link| link.0.clone()).collect()
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Returns a failure with this many encoded bytes, and what an attempt stores of it.
+    fn sent_and_stored(bytes: usize) -> (Failure, Failure) {
+        let sent = Failure {
+            message: "x".repeat(bytes - 4),
+            ..Failure::default()
+        };
+        assert_eq!(sent.encoded_len(), bytes);
+        let mut call = NexusCall::default();
+        call.finish_attempt(NexusCallState::Failed, Timestamp(0), Some(&sent));
+        (sent, call.last_failure.unwrap().0)
+    }
+
+    #[test]
+    fn the_failure_of_an_attempt_with_one_byte_too_many_is_cut() {
+        let (sent, whole) = sent_and_stored(LAST_FAILURE_BYTES_MAX);
+        assert_eq!(whole, sent);
+        let (_, cut) = sent_and_stored(LAST_FAILURE_BYTES_MAX + 1);
+        assert_eq!(cut.message, "Failure exceeds size limit.");
+        assert!(cut.cause.unwrap().encoded_len() <= CUT_FAILURE_BYTES);
+    }
+}

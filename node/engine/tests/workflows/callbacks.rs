@@ -1,4 +1,4 @@
-//! Callbacks and pauses at their limits.
+//! Callbacks, links and pauses at their limits.
 
 use crate::story::{command, complete_workflow, seconds, start_request};
 use crate::world::World;
@@ -11,10 +11,13 @@ use steadfast_engine::{Mutation, Refusal, Reply};
 use steadfast_proto::temporal::command::v1::ScheduleActivityTaskCommandAttributes;
 use steadfast_proto::temporal::command::v1::command::Attributes;
 use steadfast_proto::temporal::common::v1::callback::{Nexus, Variant};
-use steadfast_proto::temporal::common::v1::{ActivityType, Callback};
-use steadfast_proto::temporal::enums::v1::{CallbackState, CommandType, WorkflowIdConflictPolicy};
+use steadfast_proto::temporal::common::v1::{self as common, ActivityType, Callback, Link, link};
+use steadfast_proto::temporal::enums::v1::{
+    ActivityIdConflictPolicy, CallbackState, CommandType, WorkflowIdConflictPolicy,
+};
 use steadfast_proto::temporal::taskqueue::v1::TaskQueue;
 use steadfast_proto::temporal::workflow::v1::OnConflictOptions;
+use steadfast_proto::temporal::workflowservice::v1::StartActivityExecutionRequest;
 
 /// Returns a callback with this many encoded bytes, 200 to 16,000.
 fn callback(bytes: usize) -> Callback {
@@ -90,6 +93,51 @@ fn the_callbacks_of_a_run_have_two_mebibytes_at_most() {
         "{refused}"
     );
     attach(&mut world, "c", vec![callback(8_192)]).unwrap();
+    world.check();
+}
+
+/// Returns a link with this many encoded bytes, 200 to 16,000. Links with other numbers differ.
+fn numbered_link(number: usize, bytes: usize) -> Link {
+    let job_id = format!("{number:04}{}", "x".repeat(bytes - 10));
+    let variant = Some(link::Variant::BatchJob(link::BatchJob { job_id }));
+    let numbered = Link { variant };
+    assert_eq!(numbered.encoded_len(), bytes);
+    numbered
+}
+
+fn attach_links(world: &mut World, request_id: &str, links: Vec<Link>) -> Result<Reply, Refusal> {
+    let request = StartActivityExecutionRequest {
+        namespace: "default".into(),
+        activity_id: "act".into(),
+        activity_type: Some(ActivityType { name: "A".into() }),
+        task_queue: start_request().task_queue,
+        start_to_close_timeout: seconds(10),
+        request_id: request_id.into(),
+        id_conflict_policy: ActivityIdConflictPolicy::UseExisting.into(),
+        on_conflict_options: Some(common::OnConflictOptions {
+            attach_request_id: true,
+            attach_completion_callbacks: false,
+            attach_links: true,
+        }),
+        links,
+        ..Default::default()
+    };
+    world.call(Mutation::StartActivityExecution(Proto(request)))
+}
+
+#[test]
+fn the_links_of_an_activity_have_one_mebibyte_at_most() {
+    let mut world = World::without_checks();
+    let links = (0..127).map(|number| numbered_link(number, 8_192));
+    attach_links(&mut world, "a", links.collect()).unwrap();
+    let refused = attach_links(&mut world, "b", vec![numbered_link(127, 8_193)]).unwrap_err();
+    assert!(
+        refused.to_string().contains("more than 1048576 bytes"),
+        "{refused}"
+    );
+    attach_links(&mut world, "c", vec![numbered_link(127, 8_192)]).unwrap();
+    let is_full = |it: &Record| matches!(it, Record::ActivityRun(run) if run.links.len() == 128);
+    assert_eq!(count(&world, is_full), 1);
     world.check();
 }
 

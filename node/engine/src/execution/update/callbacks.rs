@@ -207,3 +207,35 @@ fn storable(failure: &Failure) -> Proto<Failure> {
         ..Failure::default()
     })
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn failure(message: &str, stack_bytes: usize) -> Failure {
+        Failure {
+            message: message.to_owned(),
+            stack_trace: "s".repeat(stack_bytes),
+            ..Failure::default()
+        }
+    }
+
+    #[test]
+    fn a_rejection_with_one_byte_too_many_keeps_only_its_message() {
+        // The message, the tags and the lengths take 6 bytes.
+        let full = failure("m", FAILURE_BYTES_MAX - 6);
+        assert_eq!(full.encoded_len(), FAILURE_BYTES_MAX);
+        assert_eq!(storable(&full).0, full);
+        let large = failure("m", FAILURE_BYTES_MAX - 5);
+        assert_eq!(storable(&large).0, failure("m", 0));
+    }
+
+    #[test]
+    fn the_message_of_a_large_rejection_loses_one_character_too_many() {
+        let kept = failure(&"é".repeat(MESSAGE_CHARS_MAX), 0);
+        for characters in [MESSAGE_CHARS_MAX, MESSAGE_CHARS_MAX + 1] {
+            let large = failure(&"é".repeat(characters), FAILURE_BYTES_MAX);
+            assert_eq!(storable(&large).0, kept);
+        }
+    }
+}

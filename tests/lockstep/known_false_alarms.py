@@ -118,6 +118,11 @@ def forgot_that_update_was_sent(scene: Scene, difference: Difference) -> bool:
     return False
 
 
+def has_same_callback_states(scene: Scene, difference: Difference) -> bool:
+    left, right = (sorted(one.state for one in run.described.callbacks) for run in scene.runs(difference))
+    return left == right
+
+
 def names_new_routing(scene: Scene, difference: Difference) -> bool:
     """Temporal's answer has the values of the request."""
     deployment, build = scene.step.name[0], scene.step.name[1:]
@@ -137,6 +142,23 @@ ALL = [
         "Temporal retries a callback for ever if a later run has another operation with the same event id",
         r"closed run\.callbacks\.last_attempt_failure\.message = .* \(INTERNAL\) / .* \(NOT_FOUND\).*",
         lambda scene, _: len(scene.left.workflows["a"]) > 1,
+        ends=True,
+    ),
+    false_alarm(
+        "Temporal loses the message of a refused cancel if its cache lacks the headers of the start",
+        r"(NEXUS_OPERATION_CANCEL_REQUEST_FAILED\.failure|(closed )?run\.\S+\.cancellation_info\.last_attempt_failure)"
+        r"\.message = - / step\d+",
+    ),
+    false_alarm(
+        "Temporal hands callbacks to the next run in a random order",
+        r"\S*(closed run\.|completion_)callbacks\.\S+\[nexus-operation-token\] = .*",
+        lambda scene, difference: len(scene.runs(difference)[0].described.callbacks) > 1,
+        ends=True,
+    ),
+    false_alarm(
+        "two callbacks of one operation race",
+        r"closed run\.callbacks\.state = .*",
+        has_same_callback_states,
         ends=True,
     ),
     false_alarm(

@@ -2,10 +2,22 @@
 
 from functools import partial
 
-from scene import Known, Sort
+from compare import Difference
+from scene import Known, Scene, Sort
 
 newer = partial(Known, Sort.NEWER)
 STANDALONE = "((closed )?activity|solo_result)"
+
+
+def has_declined(scene: Scene, difference: Difference) -> bool:
+    started = scene.runs(difference)[1].all("WORKFLOW_EXECUTION_STARTED")[0]
+    return bool(started.HasField("declined_target_version_upgrade"))
+
+
+def has_two_deployments(scene: Scene, _difference: Difference) -> bool:
+    """Returns whether two deployments share a queue, and both have been routed."""
+    routed = {step.name[0] for step in scene.steps if step.op in ("dep_current", "dep_ramp")}
+    return any(len({version[0] for version in versions} & routed) > 1 for versions in scene.left.workers.values())
 
 
 ALL = [
@@ -25,6 +37,19 @@ ALL = [
         ends=True,
     ),
     newer("a declined version has its revision", r"\w+\.declined_target_version_upgrade\.revision_number = - / \d+"),
+    newer(
+        "a run is told of a declined version again under a newer revision",
+        r"WORKFLOW_TASK_STARTED\.target_worker_deployment_version_changed = - / True",
+        has_declined,
+        ends=True,
+    ),
+    newer(
+        "a version of one deployment wins a queue over the unversioned workers of another",
+        r"routing\.(current|ramping)_version = (__unversioned__|-) / \w\.\d"
+        r"|WORKFLOW_TASK_STARTED\.identity = worker / worker-\w+",
+        has_two_deployments,
+        ends=True,
+    ),
     newer(
         "the retry of an activity waits while its workflow is paused",
         r"act_poll: OK / no answer = .*",

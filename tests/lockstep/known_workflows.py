@@ -66,7 +66,7 @@ def waited_in_sticky_queue(scene: Scene, difference: Difference) -> bool:
     return (
         scene.step.op == "poll"
         and run.task_queue().endswith("live")
-        and time.time() > scene.right.sticky_polled[difference.name] + STICKY_GRACE_S
+        and time.time() > scene.right.sticky_polled.get(difference.name, time.time()) + STICKY_GRACE_S
     )
 
 

@@ -1,17 +1,20 @@
-//! Compares two programs: both clusters run at once, and take the same load in turns.
+//! Compares two programs: their clusters run at once, and take the same load in turns.
 
 use super::{Cluster, To, cluster};
 use crate::{document, say, target_dir};
 use serde_json::Value;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 /// Workflows in flight, and number of workflows in one turn.
-const LOADS: [(u32, u32); 5] = [(1, 500), (2, 600), (4, 800), (16, 2_000), (64, 3_000)];
-const TURNS: usize = 5;
-/// TLS costs about as much as two turns differ, so its measurement takes many short turns.
-const SECURITY_LOADS: [(u32, u32); 3] = [(1, 200), (16, 800), (64, 1_000)];
-const SECURITY_TURNS: usize = 21;
+const LOADS: [(u32, u32); 5] = [(1, 150), (2, 200), (4, 250), (16, 500), (64, 800)];
+const SECURITY_LOADS: [(u32, u32); 3] = [LOADS[0], LOADS[3], LOADS[4]];
+/// The speed of a shared machine changes within seconds, so the turns are short and many.
+const TURNS: usize = 27;
+/// With one workflow in flight, two turns differ most.
+const TURNS_OF_ONE: usize = 4 * TURNS;
+/// Two clusters of one program differ by some percent, so each side has several.
+const CLUSTERS: usize = 3;
 /// After this time a new node has written its first mark, which changes how it reads.
 const SETTLED_AFTER: Duration = Duration::from_secs(40);
 
@@ -26,72 +29,76 @@ struct Turn {
 /// Measures the built program beside another one, and prints the medians and their ratios.
 pub(crate) fn run(other: &Path) -> Result<(), String> {
     cluster::build()?;
-    let old = Cluster::of(other.to_owned(), target_dir().join("bench-other"))?;
-    let old = old.driven_by(cluster::program());
-    say(&compare(
-        [&old, &Cluster::start()?],
-        ["other", "this one"],
-        &LOADS,
-        TURNS,
-    )?);
+    let this = cluster::program();
+    let old = side("other", |dir| {
+        Ok(Cluster::of(other.to_owned(), dir)?.driven_by(this.clone()))
+    })?;
+    let new = side("this", |dir| Cluster::of(this.clone(), dir))?;
+    say(&compare([&old, &new], ["other", "this one"], &LOADS)?);
     Ok(())
 }
 
 /// Measures what TLS and API keys cost, and writes the table.
 pub(crate) fn security() -> Result<(), String> {
     cluster::build()?;
-    let (plain, secured) = (Cluster::start()?, Cluster::secured()?);
-    let (clusters, names) = ([&plain, &secured], ["plaintext", "TLS and a key"]);
-    let table = compare(clusters, names, &SECURITY_LOADS, SECURITY_TURNS)?;
+    let plain = side("plain", |dir| Cluster::of(cluster::program(), dir))?;
+    let secured = side("secured", Cluster::secured)?;
+    let names = ["plaintext", "TLS and a key"];
+    let table = compare([&plain, &secured], names, &SECURITY_LOADS)?;
     let text = format!("{}\n\n{table}", document::setting(&cluster::program()));
     say(&text);
     document::replace(super::DOCUMENT, "bench --security", &text)
 }
 
-/// Returns a table of the medians, and of the second cluster's share of the first.
+/// Starts the clusters of one side.
+fn side(
+    name: &str,
+    start: impl Fn(PathBuf) -> Result<Cluster, String>,
+) -> Result<Vec<Cluster>, String> {
+    let dir = |number| target_dir().join(format!("bench-{name}-{number}"));
+    (0..CLUSTERS).map(dir).map(start).collect()
+}
+
+/// Returns a table of each side's medians, and of the ratios between neighbouring turns.
 fn compare(
-    clusters: [&Cluster; 2],
-    names: [&str; 2],
+    sides: [&[Cluster]; 2],
+    [first, second]: [&str; 2],
     loads: &[(u32, u32)],
-    turn_count: usize,
 ) -> Result<String, String> {
-    for cluster in clusters {
+    for cluster in sides.into_iter().flatten() {
         turn(cluster, (16, 2_000))?;
     }
     std::thread::sleep(SETTLED_AFTER);
-    let [first, second] = names;
     let mut table = format!(
         "| in flight | {first}: per second, start ms, CPU ms | {second} | speed | CPU |\n\
          |---|---|---|---|---|\n"
     );
     for &load in loads {
         let mut turns = [Vec::new(), Vec::new()];
+        let turn_count = if load.0 == 1 { TURNS_OF_ONE } else { TURNS };
         for number in 0..turn_count {
             // The first program of a pair has the quieter machine, so the order alternates.
             for index in [number % 2, (number + 1) % 2] {
-                turns[index].push(turn(clusters[index], load)?);
+                turns[index].push(turn(&sides[index][number % CLUSTERS], load)?);
             }
         }
-        let [before, now] = turns.map(|turns| median(&turns));
-        let words = |turn: Turn| {
-            format!(
-                "{:.0}, {:.2}, {:.3}",
-                turn.per_second, turn.start_ms, turn.cpu_ms
-            )
-        };
-        let (speed, cpu) = (
-            now.per_second / before.per_second,
-            now.cpu_ms / before.cpu_ms,
-        );
-        let (in_flight, before, now) = (load.0, words(before), words(now));
-        table += &format!("| {in_flight} | {before} | {now} | {speed:.2} | {cpu:.2} |\n");
+        let [before, now] = turns.each_ref().map(|turns| medians(turns));
+        let speed = ratios(&turns, |turn| turn.per_second);
+        let cpu = ratios(&turns, |turn| turn.cpu_ms);
+        table += &format!("| {} | {before} | {now} | {speed} | {cpu} |\n", load.0);
     }
     Ok(table)
 }
 
 fn turn(cluster: &Cluster, (in_flight, workflows): (u32, u32)) -> Result<Turn, String> {
     let (in_flight, workflows) = (in_flight.to_string(), workflows.to_string());
-    let options = ["--in-flight", &in_flight, "--workflows", &workflows];
+    let options = [
+        "--warmup=20",
+        "--in-flight",
+        &in_flight,
+        "--workflows",
+        &workflows,
+    ];
     let report = cluster.measure(To::Leader, &options)?;
     let number = |value: &Value| value.as_f64().ok_or("the report lacks a number");
     Ok(Turn {
@@ -101,17 +108,28 @@ fn turn(cluster: &Cluster, (in_flight, workflows): (u32, u32)) -> Result<Turn, S
     })
 }
 
-fn median(turns: &[Turn]) -> Turn {
-    let of = |part: fn(&Turn) -> f64| {
-        let mut numbers: Vec<f64> = turns.iter().map(part).collect();
-        numbers.sort_by(f64::total_cmp);
-        numbers.get(numbers.len() / 2).copied().unwrap_or_default()
-    };
-    Turn {
-        per_second: of(|turn| turn.per_second),
-        start_ms: of(|turn| turn.start_ms),
-        cpu_ms: of(|turn| turn.cpu_ms),
-    }
+fn medians(turns: &[Turn]) -> String {
+    let of = |part: fn(&Turn) -> f64| quartiles(turns.iter().map(part))[1];
+    format!(
+        "{:.0}, {:.2}, {:.2}",
+        of(|turn| turn.per_second),
+        of(|turn| turn.start_ms),
+        of(|turn| turn.cpu_ms)
+    )
+}
+
+/// Returns the median ratio of the pairs of turns, and the range of their middle half.
+fn ratios([before, now]: &[Vec<Turn>; 2], part: fn(&Turn) -> f64) -> String {
+    let pairs = before.iter().zip(now);
+    let [low, median, high] = quartiles(pairs.map(|(before, now)| part(now) / part(before)));
+    format!("{median:.2} ({low:.2} to {high:.2})")
+}
+
+fn quartiles(numbers: impl Iterator<Item = f64>) -> [f64; 3] {
+    let mut numbers: Vec<f64> = numbers.collect();
+    numbers.sort_by(f64::total_cmp);
+    let at = |quarter: usize| numbers.get(numbers.len() * quarter / 4).copied();
+    [1, 2, 3].map(|quarter| at(quarter).unwrap_or_default())
 }
 
 #[cfg(test)]
@@ -119,12 +137,18 @@ mod tests {
     use super::*;
 
     #[test]
-    fn one_slow_turn_does_not_count() {
-        let turn = |per_second| Turn {
-            per_second,
-            ..Turn::default()
+    fn neither_a_slow_turn_nor_a_slow_period_counts() {
+        let turns = |costs: [f64; 5]| {
+            let turn = |cpu_ms| Turn {
+                cpu_ms,
+                ..Turn::default()
+            };
+            costs.map(turn).to_vec()
         };
-        let turns = [90.0, 100.0, 1.0, 110.0, 95.0].map(turn);
-        assert!((median(&turns).per_second - 95.0).abs() < f64::EPSILON);
+        let before = turns([10.0, 10.0, 10.0, 20.0, 20.0]);
+        let now = turns([11.0, 11.0, 90.0, 22.0, 24.0]);
+        assert_eq!(medians(&before), "0, 0.00, 10.00");
+        let cpu = ratios(&[before, now], |turn| turn.cpu_ms);
+        assert_eq!(cpu, "1.10 (1.10 to 1.20)");
     }
 }

@@ -107,8 +107,7 @@ impl Cluster {
     }
 
     /// Starts a cluster with TLS and access control. Its commands use a key of the replicated state.
-    pub(super) fn secured() -> Result<Cluster, String> {
-        let dir = target_dir().join("bench-secured");
+    pub(super) fn secured(dir: PathBuf) -> Result<Cluster, String> {
         let mut cluster = Self::with_options(program(), dir.clone(), &["--access-control"])?;
         let file = |option: &str, name: &str| format!("{option}={}", dir.join(name).display());
         let ca = file("--tls-ca-path", "certs/ca.pem");

@@ -26,7 +26,7 @@ ALL = [
     ),
     Known(
         Sort.LISTED,
-        "Callback of a run that the reset of an earlier run ends",
+        "Callbacks of a run that a reset ends",
         r"closed run\.callbacks\.state = \w+ / CALLBACK_STATE_STANDBY",
         lambda scene, _: scene.step.op == "reset" and bool(scene.step["run"]),
         ends=True,

@@ -248,29 +248,6 @@ impl Shard {
         self.core.view()
     }
 
-    /// Waits for a task or a query. Returns `None` at the deadline or when the node stops.
-    ///
-    /// # Errors
-    /// [`Unavailable::NotLeader`] when this node does not lead (any more).
-    pub async fn poll(&self, poll: Poll, deadline: Instant) -> Result<Option<Polled>, Unavailable> {
-        Ok(match self.find_task(poll, false, deadline).await? {
-            Some(Found::Task(task)) => Some(Polled::Task(task)),
-            Some(Found::Direct(DirectTask::Query(query, _))) => Some(Polled::Query(query)),
-            // Only the API can hand out a Nexus task. This one times out, and is offered again.
-            Some(Found::Direct(DirectTask::Nexus(_))) | None => None,
-        })
-    }
-
-    /// As [`Shard::poll`], also for Nexus tasks.
-    pub(crate) async fn find_task(
-        &self,
-        poll: Poll,
-        has_deployment_options: bool,
-        deadline: Instant,
-    ) -> Result<Option<Found>, Unavailable> {
-        self.core.poll(poll, has_deployment_options, deadline).await
-    }
-
     /// Waits until a run has an event after `past_event_id`, has closed or is deleted, or until
     /// `deadline`. Returns the view of that moment.
     ///

@@ -1,7 +1,7 @@
 //! Workers' polls, on the leader.
 
 use super::effect::token;
-use super::{Core, Office, Unavailable};
+use super::{Core, Office, Shard, Unavailable};
 use crate::matching::{DirectTask, Visit};
 use crate::queries::QueryTask;
 use std::time::Duration;
@@ -26,7 +26,7 @@ pub struct Poll {
     pub tasks_per_second: Option<f64>,
 }
 
-/// The result of [`Shard::poll`](super::Shard::poll).
+/// The result of [`Shard::poll`].
 #[derive(Debug)]
 pub enum Polled {
     /// A claimed task.
@@ -49,6 +49,31 @@ struct Registered<'a> {
     queue: QueueKey,
     poll: PollId,
     answer: oneshot::Receiver<Found>,
+}
+
+impl Shard {
+    /// Waits for a task or a query. Returns `None` at the deadline or when the node stops.
+    ///
+    /// # Errors
+    /// [`Unavailable::NotLeader`] when this node does not lead (any more).
+    pub async fn poll(&self, poll: Poll, deadline: Instant) -> Result<Option<Polled>, Unavailable> {
+        Ok(match self.find_task(poll, false, deadline).await? {
+            Some(Found::Task(task)) => Some(Polled::Task(task)),
+            Some(Found::Direct(DirectTask::Query(query, _))) => Some(Polled::Query(query)),
+            // Only the API can hand out a Nexus task. This one times out, and is offered again.
+            Some(Found::Direct(DirectTask::Nexus(_))) | None => None,
+        })
+    }
+
+    /// As [`Shard::poll`], also for Nexus tasks.
+    pub(crate) async fn find_task(
+        &self,
+        poll: Poll,
+        has_deployment_options: bool,
+        deadline: Instant,
+    ) -> Result<Option<Found>, Unavailable> {
+        self.core.poll(poll, has_deployment_options, deadline).await
+    }
 }
 
 impl Core {

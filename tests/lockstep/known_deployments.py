@@ -212,6 +212,12 @@ ALL = [
         ends=True,
     ),
     listed(
+        "Ramp to unversioned workers that a version without the queue replaces",
+        r"routing\.ramping_version = __unversioned__ / -",
+        lambda scene, _: scene.step.op == "dep_ramp" and len(scene.step.name) > 1,
+        ends=True,
+    ),
+    listed(
         "Creation of a deleted version with the old request id",
         r"exists = False / True",
         lambda scene, _: scene.step.op == "dep_create_version" and scene.repeats("request"),

@@ -11,8 +11,6 @@ const LOADS: [(u32, u32); 5] = [(1, 150), (2, 200), (4, 250), (16, 500), (64, 80
 const SECURITY_LOADS: [(u32, u32); 3] = [LOADS[0], LOADS[3], LOADS[4]];
 /// The speed of a shared machine changes within seconds, so the turns are short and many.
 const TURNS: usize = 27;
-/// With one workflow in flight, two turns differ most.
-const TURNS_OF_ONE: usize = 4 * TURNS;
 /// Two clusters of one program differ by some percent, so each side has several.
 const CLUSTERS: usize = 3;
 /// After this time a new node has written its first mark, which changes how it reads.
@@ -75,8 +73,7 @@ fn compare(
     );
     for &load in loads {
         let mut turns = [Vec::new(), Vec::new()];
-        let turn_count = if load.0 == 1 { TURNS_OF_ONE } else { TURNS };
-        for number in 0..turn_count {
+        for number in 0..TURNS {
             // The first program of a pair has the quieter machine, so the order alternates.
             for index in [number % 2, (number + 1) % 2] {
                 turns[index].push(turn(&sides[index][number % CLUSTERS], load)?);

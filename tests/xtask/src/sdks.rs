@@ -1,5 +1,6 @@
 //! Installs the official SDKs for the tests, in exact versions, into the build directory.
 
+use crate::program::run_in;
 use crate::{root, say, target_dir};
 use std::ffi::OsStr;
 use std::fs;
@@ -15,6 +16,12 @@ const EVERYTHING: &str = "everything";
 
 /// Temporal's command line, as conda-forge names it.
 const COMMAND: &str = "temporalio-cli=1.7.0";
+
+/// Returns Temporal's command line, which has the development server. Installs it if it is missing.
+pub(crate) fn temporal_command() -> Result<PathBuf, String> {
+    let missing = "Temporal's command line comes with micromamba; install micromamba";
+    install_program("temporal", COMMAND)?.ok_or_else(|| missing.to_owned())
+}
 
 /// Builds a real Temporal server, after [`install`].
 pub(crate) fn temporal_server() -> Result<PathBuf, String> {
@@ -75,7 +82,8 @@ fn install_sdks() -> Result<(), String> {
     install_program("temporal", COMMAND)?;
     let requirements = sources.join("python/requirements.txt");
     let lock = sources.join("typescript/package-lock.json");
-    let wanted = [read(&requirements)?, read(&lock)?].concat();
+    let safe_exit = read(&sources.join("python/safe_exit.py"))?;
+    let wanted = [read(&requirements)?, read(&lock)?, safe_exit.clone()].concat();
     let stamp = folder.join(STAMP);
     let python = folder.join("python");
     if fs::read_to_string(&stamp).is_ok_and(|found| found == wanted) {
@@ -90,10 +98,24 @@ fn install_sdks() -> Result<(), String> {
         )?;
     }
     pip_install(&folder, &requirements)?;
+    import_at_start(&python, "safe_exit", &safe_exit)?;
     say("installing the official TypeScript SDK ...");
     run(&typescript, "npm", ["ci", "--no-progress"])?;
     build_go(&sources.join("go"), &folder, EVERYTHING)?;
     fs::write(&stamp, wanted).map_err(|error| fault(&stamp, &error))
+}
+
+/// Installs a module that the Python of the virtual environment imports before each program.
+fn import_at_start(python: &Path, module: &str, text: &str) -> Result<(), String> {
+    let program = python.join("bin/python");
+    let ask = "import sysconfig; print(sysconfig.get_path('purelib'))";
+    let packages = run_in(python, &program.to_string_lossy(), &["-c", ask])?;
+    let import = format!("import {module}\n");
+    for (extension, text) in [("py", text), ("pth", &import)] {
+        let path = Path::new(packages.trim()).join(format!("{module}.{extension}"));
+        fs::write(&path, text).map_err(|error| fault(&path, &error))?;
+    }
+    Ok(())
 }
 
 /// Installs a package of conda-forge, and returns its program. Returns `None` without `micromamba`.

@@ -32,17 +32,19 @@ use steadfast_storage::directory::{Directory, DirectoryError, Identity};
 use steadfast_storage::disk::{Disk, RealDisk};
 use steadfast_storage::log::{Log, LogError};
 use steadfast_storage::state::{IndexFactory, SledIndexFactory, StateError, StateStore};
+pub(crate) use threads::runtime;
 use threads::{run_keeper, run_writer};
 use tokio::net::TcpListener;
-use tokio::runtime::{Builder, Handle, Runtime};
+use tokio::runtime::{Handle, Runtime};
 use tokio::sync::watch;
 use tokio::task::JoinHandle;
 use tokio::time::timeout;
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::AbortOnDropHandle;
 
-/// Raft has its own threads, so that client calls cannot delay a heartbeat.
-const RAFT_THREADS: usize = 2;
+/// Raft has its own thread, so that client calls cannot delay a heartbeat. An entry passes through
+/// a chain of tasks, so a second thread would only be woken to find no work.
+const RAFT_THREADS: usize = 1;
 /// A stopping leader waits this long until its last mark is durable.
 const LAST_MARK_LIMIT: Duration = Duration::from_secs(1);
 /// A stopping leader tries to transfer its leadership for this long.
@@ -319,7 +321,7 @@ impl Node {
             run_keeper(environment.threads, keeper, &watchdog)?,
         ];
         let raft_runtime = match environment.threads {
-            Threads::Real => Some(RaftRuntime(Some(raft_runtime()?))),
+            Threads::Real => Some(RaftRuntime(Some(runtime("raft", RAFT_THREADS)?))),
             Threads::Inline => None,
         };
         let own = raft_runtime.as_ref().and_then(|runtime| runtime.0.as_ref());
@@ -548,14 +550,6 @@ impl Drop for RaftRuntime {
             runtime.shutdown_background();
         }
     }
-}
-
-fn raft_runtime() -> io::Result<Runtime> {
-    Builder::new_multi_thread()
-        .worker_threads(RAFT_THREADS)
-        .thread_name("raft")
-        .enable_all()
-        .build()
 }
 
 /// Runs a server on a watched task, and ends the node if the server fails.

@@ -23,6 +23,7 @@ mod exchange;
 mod forwarded;
 mod item;
 mod lead;
+mod loops;
 mod lost_tasks;
 mod mark;
 mod metrics;
@@ -109,6 +110,7 @@ pub(crate) struct Core {
     node_id: u64,
     /// Random id of this process. Part of its poll ids and proposal ids.
     boot: u64,
+    started_at: Instant,
     store: StateStore<StateRecord>,
     raft: OnceLock<RaftNode>,
     pub(crate) time: ClusterTime,
@@ -172,6 +174,7 @@ impl Shard {
         let core = Arc::new(Core {
             node_id: parts.node_id,
             boot,
+            started_at: Instant::now(),
             time: ClusterTime::new(parts.clock, parts.node_id),
             store: parts.store,
             raft: OnceLock::new(),
@@ -279,7 +282,9 @@ impl Shard {
         deadline: Instant,
         is_reached: impl Fn(&View) -> Result<bool, Fault>,
     ) -> Result<View, Unavailable> {
-        self.core.wait_for_run(run, deadline, is_reached).await
+        let wake_at = watchers::WakeAt::AnyChange;
+        let reached = self.core.wait_for_run(run, wake_at, deadline, is_reached);
+        reached.await
     }
 
     /// Runs a step that only a leader may do. Returns `None` if this node does not lead.
@@ -514,16 +519,14 @@ impl ShardLoops {
         let set = core.raft.set(raft);
         assert!(set.is_ok(), "a shard gets its Raft once");
         async move {
-            let loops = async {
-                tokio::join!(
-                    lead::run(&core),
-                    candidacy::watch(&core),
-                    worker_polls::watch(&core),
-                    mark::purge_log(&core),
-                    mark::watch_disk(&core),
-                    metrics::count_leaders(&core),
-                )
-            };
+            let loops = loops::run_all([
+                Box::pin(lead::run(&core)),
+                Box::pin(candidacy::watch(&core)),
+                Box::pin(worker_polls::watch(&core)),
+                Box::pin(mark::purge_log(&core)),
+                Box::pin(mark::watch_disk(&core)),
+                Box::pin(metrics::count_leaders(&core)),
+            ]);
             core.stopped.run_until_cancelled(loops).await;
             core.leave_office();
         }

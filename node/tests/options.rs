@@ -43,6 +43,22 @@ fn a_flag_wins_over_the_environment_and_that_over_the_file() {
 }
 
 #[test]
+fn a_wrong_number_of_threads_is_named() {
+    let dir = tempfile::tempdir().unwrap();
+    let data = format!("--data-dir={}", dir.path().display());
+    let mut args = vec!["server", "--node-id=1", &data];
+    args.extend(["--initial-members", "1=127.0.0.1:1"]);
+    for flag in ["--grpc-address", "--raft-address", "--http-address"] {
+        args.extend([flag, "127.0.0.1:0"]);
+    }
+    for wrong in ["0", "two", ""] {
+        let env = [("TOKIO_WORKER_THREADS", wrong)];
+        let (line, code) = refused(&args, &env);
+        assert!(line.contains("TOKIO_WORKER_THREADS") && code == 1, "{line}");
+    }
+}
+
+#[test]
 fn wrong_usage_is_one_line_and_exit_code_2() {
     let (line, code) = refused(&["server"], &[]);
     assert!(line.contains("--node-id") && code == 2, "{line}");

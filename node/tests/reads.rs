@@ -8,7 +8,7 @@ mod options;
 use std::time::Duration;
 use steadfast::node::Node;
 use steadfast_proto::temporal::common::v1::{Memo, Payload};
-use steadfast_proto::temporal::enums::v1::BatchOperationState;
+use steadfast_proto::temporal::enums::v1::{BatchOperationState, HistoryEventFilterType};
 use steadfast_proto::temporal::worker::v1::WorkerHeartbeat;
 use steadfast_proto::temporal::workflowservice::v1 as wire;
 use tonic::Code;
@@ -208,6 +208,47 @@ async fn a_workflow_query_is_refused_only_if_no_worker_can_answer_in_time() {
         });
         let code = client.query_workflow(query).await.unwrap_err().code();
         assert_eq!(code == Code::FailedPrecondition, is_refused, "{id}: {code}");
+    }
+    node.stop().await;
+}
+
+#[tokio::test]
+async fn only_the_close_event_of_a_named_run_is_read_without_a_majority() {
+    let dir = tempfile::tempdir().unwrap();
+    let (node, mut client) = start(dir.path(), None).await;
+    let mut describe = request!(DescribeWorkflowExecutionRequest);
+    describe.execution.get_or_insert_default().workflow_id = "0".into();
+    let described = client.describe_workflow_execution(describe).await.unwrap();
+    let run = described
+        .into_inner()
+        .workflow_execution_info
+        .unwrap()
+        .execution;
+    let mut result = request!(GetWorkflowExecutionHistoryRequest, execution: run.clone());
+    result.wait_new_event = true;
+    result.set_history_event_filter_type(HistoryEventFilterType::CloseEvent);
+    let reads = || node.shard().telemetry().reads.get();
+
+    // A run that stays open: the call confirms the leadership, and goes on waiting.
+    let (before, mut other) = (reads(), client.clone());
+    let close = async {
+        while reads() == before {
+            tokio::time::sleep(Duration::from_millis(20)).await;
+        }
+        let close = request!(TerminateWorkflowExecutionRequest, workflow_execution: run);
+        other.terminate_workflow_execution(close).await.unwrap();
+    };
+    let both = async { tokio::join!(client.get_workflow_execution_history(result.clone()), close) };
+    let (waited, ()) = tokio::time::timeout(PATIENCE, both).await.unwrap();
+    let waited = waited.unwrap().into_inner();
+    assert!(!waited.history.is_empty());
+
+    for confirmations in [0, 1] {
+        let before = reads();
+        let closed = client.get_workflow_execution_history(result.clone()).await;
+        assert_eq!(closed.unwrap().into_inner(), waited);
+        assert_eq!(reads() - before, confirmations);
+        result.execution.as_mut().unwrap().run_id.clear();
     }
     node.stop().await;
 }

@@ -10,10 +10,16 @@ use std::future::Future;
 use std::pin::Pin;
 use tonic::body::Body;
 use tonic::client::{Grpc, GrpcService};
-use tonic::codec::{DecodeBuf, Decoder, EncodeBuf, Encoder};
+use tonic::codec::{BufferSettings, DecodeBuf, Decoder, EncodeBuf, Encoder};
 use tonic::codegen::{Body as HttpBody, StdError, http::uri::PathAndQuery};
 use tonic::server::UnaryService;
 use tonic::{Request, Response, Status};
+
+/// The first size of a call's two buffers, which most messages fit. A decoded payload keeps its
+/// whole buffer in memory.
+const BUFFER_BYTES: usize = 1024;
+/// Concerns only streams; tonic's default.
+const YIELD_BYTES: usize = 32 * 1024;
 
 trait Encode: Send + Sync {
     fn encode(&self, buffer: &mut EncodeBuf<'_>);
@@ -21,7 +27,8 @@ trait Encode: Send + Sync {
 
 impl<M: Message> Encode for M {
     fn encode(&self, buffer: &mut EncodeBuf<'_>) {
-        Message::encode(self, buffer).expect("the buffer grows");
+        buffer.reserve(self.encoded_len());
+        self.encode_raw(buffer);
     }
 }
 
@@ -66,6 +73,10 @@ impl Encoder for Codec {
         message.0.encode(buffer);
         Ok(())
     }
+
+    fn buffer_settings(&self) -> BufferSettings {
+        BufferSettings::new(BUFFER_BYTES, YIELD_BYTES)
+    }
 }
 
 impl Decoder for Codec {
@@ -75,6 +86,10 @@ impl Decoder for Codec {
     fn decode(&mut self, buffer: &mut DecodeBuf<'_>) -> Result<Option<Bytes>, Status> {
         // This does not copy the bytes.
         Ok(Some(buffer.copy_to_bytes(buffer.remaining())))
+    }
+
+    fn buffer_settings(&self) -> BufferSettings {
+        BufferSettings::new(BUFFER_BYTES, YIELD_BYTES)
     }
 }
 

@@ -65,6 +65,16 @@ async fn a_restarted_node_is_ready_only_when_it_has_caught_up() -> Result<(), Er
 }
 
 #[tokio::test]
+async fn the_bench_names_a_namespace_that_does_not_exist() -> Result<(), Error> {
+    let cluster = Cluster::start(1).await?;
+    let address = &cluster.addresses(cluster.leader().await?).grpc;
+    let ended = steadfast(&["bench", "--namespace=nope", "--address", address]).await?;
+    let error = ended.refused()?;
+    assert!(error.contains("correct --namespace"), "{error}");
+    Ok(())
+}
+
+#[tokio::test]
 async fn a_member_moves_to_new_addresses_with_its_data() -> Result<(), Error> {
     let mut cluster = Cluster::start(3).await?;
     let leader = cluster.leader().await?;

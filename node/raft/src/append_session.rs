@@ -24,9 +24,9 @@ const ANSWER_TIMEOUT: Duration = Duration::from_secs(1);
 /// A request also gets the time that its bytes take at this rate. Otherwise a large entry would
 /// never cross a slow link, and no later entry either.
 const SLOWEST_BYTES_PER_MS: usize = 256;
-/// A new commit index waits this long for entries to travel with. Clients do not read from
-/// followers, so the delay does no harm. Without it, each entry would cost two requests and two
-/// answers.
+/// A follower learns a new commit index at most this often, so it applies entries in batches. The
+/// index also waits this long for entries to travel with, which saves a request and an answer.
+/// Clients do not read from followers, so the delay does no harm.
 const COMMIT_DELAY: Duration = Duration::from_millis(25);
 
 /// The append lane to a peer. Its connection outlives a session.
@@ -84,6 +84,7 @@ impl AppendLane {
             lane: self,
             input: Some(stream::iter(first).chain(input)),
             held: None,
+            told: None,
             sequence: 0,
             in_flight: VecDeque::new(),
             in_flight_bytes: 0,
@@ -137,6 +138,8 @@ struct Session<'s, S> {
     /// Waits for entries. A later request replaces this one, because it carries the newer commit
     /// index.
     held: Option<Held>,
+    /// The commit index that the peer was told last, and when.
+    told: Option<(Option<LogId>, Instant)>,
     sequence: u64,
     in_flight: VecDeque<InFlight>,
     in_flight_bytes: usize,
@@ -219,7 +222,22 @@ impl<S: Stream<Item = AppendEntriesRequest<Types>> + Send + Unpin> Session<'_, S
         }
     }
 
-    async fn send(&mut self, request: AppendEntriesRequest<Types>) -> Result<(), LinkError> {
+    /// Keeps a new commit index out of a request that follows the last one too soon. The commit of
+    /// the request's own entries causes a later request.
+    fn delay_commit(&mut self, request: &mut AppendEntriesRequest<Types>) {
+        let now = Instant::now();
+        let is_committed =
+            request.entries.last().map(|entry| entry.log_id) <= request.leader_commit;
+        match self.told {
+            Some((told, at)) if !is_committed && now < at + COMMIT_DELAY => {
+                request.leader_commit = told
+            }
+            Some(_) | None => self.told = Some((request.leader_commit, now)),
+        }
+    }
+
+    async fn send(&mut self, mut request: AppendEntriesRequest<Types>) -> Result<(), LinkError> {
+        self.delay_commit(&mut request);
         self.sequence += 1;
         let append = wire::append_to(self.lane.session, self.sequence, request);
         let bytes = append.entries.iter().map(|entry| entry.payload.len()).sum();

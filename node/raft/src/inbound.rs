@@ -22,7 +22,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use steadfast_net::PeerCertificate;
 use steadfast_proto::internal::raft::v1 as proto;
 use tokio::runtime::Handle;
-use tokio::sync::{Semaphore, mpsc, watch};
+use tokio::sync::{Notify, Semaphore, mpsc, watch};
 use tokio::task::JoinSet;
 use tokio_stream::wrappers::ReceiverStream;
 
@@ -50,6 +50,8 @@ pub(crate) struct Served {
     pub(crate) watchdog: Watchdog,
     /// Allows only one membership change at a time.
     pub(crate) changing: Arc<tokio::sync::Mutex<()>>,
+    /// Reports each heartbeat.
+    pub(crate) heartbeats: Arc<Notify>,
 }
 
 #[derive(Debug)]
@@ -237,6 +239,7 @@ impl Shared {
                 if let Some(held) = prev.filter(|_| response.is_conflict()) {
                     return Err(self.served.stop_for_lost_entry(held.index()));
                 }
+                self.served.heartbeats.notify_one();
                 let result = wire::heartbeat_result(prev, response);
                 Ok(Answer::Heartbeat(wire::appended_to(0, 0, result)))
             }

@@ -31,6 +31,7 @@ mod machine;
 mod membership;
 mod network;
 mod node;
+mod pace;
 mod peer;
 mod propose;
 mod reach;

@@ -213,7 +213,14 @@ impl RaftLogStorage<Types> for LogStore {
         }
         let done =
             move |result: Result<(), _>| callback.io_completed(result.map_err(io::Error::other));
+        let last = part.last().map(|entry| entry.position);
         self.log.append(part, Box::new(done));
+        // A broken log takes no entries. After `Ok`, openraft would go on to apply them.
+        if last.is_some() && self.log.last() != last {
+            let fault = self.log.poisoned().borrow().clone();
+            let unnamed = || io::Error::other("the log is broken");
+            return Err(fault.map_or_else(unnamed, io::Error::other));
+        }
         Ok(())
     }
 

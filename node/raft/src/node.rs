@@ -385,13 +385,7 @@ async fn start(
     let (machine, machine_ended) = Machine::start(options.apply, machine)?;
     let links = Links::new(identity_of(&options, &status), transport);
     let watchdog = Watchdog::current();
-    let network = Network {
-        links: links.clone(),
-        mode: options.apply,
-        holds: Arc::new(LogHolds::new(log.clone())),
-        snapshot_rate: options.snapshot_rate,
-        watchdog: watchdog.clone(),
-    };
+    let network = network_of(&options, &links, &log);
     let log = LogStore::new(log);
     let (store, state) = (log.clone(), machine.clone());
     let raft = Raft::new(options.node_id, config, network.clone(), store, state);
@@ -419,7 +413,10 @@ async fn start(
         exchanger: exchanger.clone(),
         watchdog: watchdog.clone(),
         changing: changing.clone(),
+        heartbeats: Arc::default(),
     };
+    let (own, heartbeats) = ((options.node_id, options.timing), served.heartbeats.clone());
+    let paces = crate::pace::run(raft.clone(), own, leadership_now.clone(), heartbeats);
     let inbound = Inbound::new(served, options.seed ^ INBOUND_SEEDS, is_stopping);
     let leads = leadership::watch(raft.clone(), leadership, watchdog.clone(), changing.clone());
     let lanes = inbound.clone();
@@ -427,6 +424,7 @@ async fn start(
     let tasks = vec![
         watchdog.task("leadership", leads).abort_handle(),
         watchdog.task("exchange", exchanges).abort_handle(),
+        watchdog.task("pace", paces).abort_handle(),
     ];
     let inner = Inner {
         reads: ReadIndex::start(raft.clone()),
@@ -449,6 +447,16 @@ async fn start(
     };
     let inner = Arc::new(inner);
     Ok(RaftNode { inner })
+}
+
+fn network_of(options: &RaftOptions, links: &Links, log: &Log) -> Network {
+    Network {
+        links: links.clone(),
+        mode: options.apply,
+        holds: Arc::new(LogHolds::new(log.clone())),
+        snapshot_rate: options.snapshot_rate,
+        watchdog: Watchdog::current(),
+    }
 }
 
 async fn is_new(raft: &Raft) -> Result<bool, StartError> {

@@ -5,7 +5,7 @@ use crate::shard::{LEADER_WAIT, Shard};
 use std::convert::Infallible;
 use std::time::Duration;
 use steadfast_proto::services::{OperatorServer, WorkflowServer};
-use tokio::time::{Instant, sleep};
+use tokio::time::Instant;
 use tonic::server::NamedService;
 use tonic_health::ServingStatus;
 use tonic_health::server::HealthReporter;
@@ -31,7 +31,7 @@ pub(super) async fn watch(shard: &Shard, reporter: &HealthReporter) -> Infallibl
             reported = serves;
         }
         tokio::select! {
-            () = sleep(CHECK_INTERVAL) => {}
+            () = shard.beat(CHECK_INTERVAL) => {}
             // A node that stops reports this at once.
             () = shard.polls_end().cancelled(), if !stops => {}
         }

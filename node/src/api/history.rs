@@ -6,6 +6,7 @@ use super::token::{self, HistoryToken};
 use super::{Api, RequiredState, validate};
 use crate::shard::View;
 use bytes::Bytes;
+use std::time::Duration;
 use steadfast_engine::id::NamespaceNumber;
 use steadfast_engine::mutation::ExecutionTarget;
 use steadfast_engine::read::history::{self, HistoryPage, PAGE_BATCHES_MAX};
@@ -15,6 +16,9 @@ use steadfast_proto::temporal::workflowservice::v1 as wire;
 use tokio::time::Instant;
 use tonic::{Request, Status};
 
+/// A call that waits for a close event learns only after this time that its node has lost the
+/// majority.
+const UNCONFIRMED_WAIT: Duration = Duration::from_millis(250);
 /// Clients that get no transient events, because people would take them for stored ones.
 const WITHOUT_TAIL: &[&str] = &["temporal-cli", "temporal-ui"];
 
@@ -31,15 +35,27 @@ pub(crate) async fn get_workflow_execution_history(
     let mut target = validate::execution(&request.namespace, request.execution.as_ref())?;
     let token = token::read_history(&request.next_page_token, false)?;
     restrict_to_token(&mut target, token.as_ref())?;
-    let view = api.read().await?;
-    let run = find(&view, namespace, &target)?;
+    let deadline = call.history_poll_deadline();
+    let wants_close =
+        request.history_event_filter_type == i32::from(HistoryEventFilterType::CloseEvent);
+    let early = match wants_close {
+        true => closed_soon(api, namespace, &target, deadline).await,
+        false => None,
+    };
+    let (run, view) = match early {
+        Some(closed) => closed,
+        None => {
+            let view = api.read().await?;
+            (find(&view, namespace, &target)?, view)
+        }
+    };
     let reading = Reading {
         api,
         run,
-        deadline: call.history_poll_deadline(),
+        deadline,
         waits: request.wait_new_event,
     };
-    if request.history_event_filter_type == i32::from(HistoryEventFilterType::CloseEvent) {
+    if wants_close {
         return reading.close_event(view).await;
     }
     let with_tail = !WITHOUT_TAIL.contains(&call.client_name.as_str());
@@ -77,6 +93,27 @@ pub(crate) async fn get_workflow_execution_history_reverse(
         history: history::for_clients(page.events),
         next_page_token: next_page_token.unwrap_or_default(),
     })
+}
+
+/// Returns the named run with its view, if the run closes within [`UNCONFIRMED_WAIT`]. A
+/// close event never changes, so no majority has to confirm that this node still leads.
+async fn closed_soon(
+    api: &Api,
+    namespace: NamespaceNumber,
+    target: &ExecutionTarget,
+    deadline: Instant,
+) -> Option<(StoredRun, View)> {
+    // Another leader may have started a newer run.
+    if target.run_id.is_empty() {
+        return None;
+    }
+    let named = find(&api.shard.view(), namespace, target).ok()?;
+    let now = Instant::now();
+    // Leaves half of a short time-out to the confirmed read.
+    let until = now + UNCONFIRMED_WAIT.min(deadline.saturating_duration_since(now) / 2);
+    let view = api.shard.run_closed(&named.run, until).await.ok()?;
+    let found = run(&view, &named.run).ok()??;
+    found.close.is_some().then_some((found, view))
 }
 
 fn batches(maximum_page_size: i32) -> usize {
@@ -120,16 +157,16 @@ struct Reading<'api> {
 }
 
 impl Reading<'_> {
-    /// Waits until the run has an event after `past`, or closes, or the time is over.
-    async fn wait(&mut self, old: View, past: i64) -> Result<View, Status> {
+    /// Waits until the run closes, or the time is over, or the run has an event after `past`.
+    async fn wait(&mut self, old: View, past: Option<i64>) -> Result<View, Status> {
         // While a view exists, each write copies the part of the overlay that it changes.
         drop(old);
-        let view = self
-            .api
-            .shard
-            .run_changed(&self.run.run, past, self.deadline)
-            .await
-            .map_err(convert_unavailable)?;
+        let (shard, named) = (&self.api.shard, &self.run.run);
+        let view = match past {
+            Some(past) => shard.run_changed(named, past, self.deadline).await,
+            None => shard.run_closed(named, self.deadline).await,
+        };
+        let view = view.map_err(convert_unavailable)?;
         match run(&view, &self.run.run).map_err(|fault| convert_fault(&fault))? {
             Some(run) => self.run = run,
             None => {
@@ -147,10 +184,8 @@ impl Reading<'_> {
         mut self,
         mut view: View,
     ) -> Result<wire::GetWorkflowExecutionHistoryResponse, Status> {
-        // No run reaches this event id, so only the close ends the wait.
-        const NO_EVENT: i64 = i64::MAX - 1;
         if self.run.close.is_none() {
-            view = self.wait(view, NO_EVENT).await?;
+            view = self.wait(view, None).await?;
         }
         let Some(close) = &self.run.close else {
             let next_page_token = if self.waits {
@@ -175,7 +210,7 @@ impl Reading<'_> {
         let from = token.as_ref().map_or(1, |token| token.next);
         let consumed = token.as_ref().is_some_and(|token| token.next > token.until);
         if consumed && self.waits && self.last() < from && self.run.close.is_none() {
-            view = self.wait(view, from - 1).await?;
+            view = self.wait(view, Some(from - 1)).await?;
         }
         let until = match &token {
             // The last event that the first page saw, so that the pages of one read fit together.

@@ -48,9 +48,11 @@ use tower::{Layer, Service, ServiceBuilder};
 
 type Answer = Result<Response<Body>, Status>;
 
-/// A call on its way through the layers.
+/// A call on its way through the layers. It is boxed, because each layer moves it several times.
+type Call = Box<CallParts>;
+
 #[derive(Debug)]
-struct Call {
+struct CallParts {
     rpc: &'static Rpc,
     parts: request::Parts,
     /// The body until [`receive`] has taken it. The body of a local call stays a stream.

@@ -205,6 +205,7 @@ async fn bench(mut args: BenchArgs, more: MoreArgs) -> Result<(), Failure> {
     RawClient::connect_with(addresses, &args.namespace, Duration::from_secs(10), options)
         .await
         .map_err(Failure::failed)?;
+    driver::require_namespace(&client).await?;
     if args.schedules > 0 {
         let report = schedules::run(&client, args.schedules, dev.as_ref()).await?;
         return say_schedules(&report, args.output);

@@ -1,15 +1,13 @@
 //! `steadfast key`: creates, lists and revokes the API keys of a cluster.
 
 use crate::access::{Grant, api_key};
-use crate::cli::cluster::{ASK_LIMIT, ask_any, change};
-use crate::cli::remote::{Admin, RemoteArgs};
+use crate::cli::cluster::{ask_any, change};
+use crate::cli::remote::{Admin, RemoteArgs, lacks_namespace};
 use crate::cli::{Failure, Output, complain, one_thread_runtime, say};
 use crate::config;
 use serde_json::{Value, json};
 use steadfast_proto::internal::admin::v1 as admin;
-use steadfast_proto::temporal::workflowservice::v1::DescribeNamespaceRequest;
-use steadfast_proto::temporal::workflowservice::v1::workflow_service_client::WorkflowServiceClient;
-use tokio::time::timeout;
+use steadfast_sdk::client::Service;
 
 const DAY_SECONDS: u32 = 24 * 3_600;
 
@@ -110,14 +108,9 @@ async fn warn_of_missing(node: &Admin, grants: &[Grant]) {
     let Ok(connection) = node.options.connection(&node.address) else {
         return;
     };
-    let mut service = WorkflowServiceClient::new(connection);
+    let service = Service::new(connection);
     for Grant { namespace, .. } in grants {
-        let request = DescribeNamespaceRequest {
-            namespace: namespace.clone(),
-            ..Default::default()
-        };
-        let described = timeout(ASK_LIMIT, service.describe_namespace(request)).await;
-        if matches!(described, Ok(Err(status)) if status.code() == tonic::Code::NotFound) {
+        if lacks_namespace(service.clone(), namespace).await {
             complain(&format!("the namespace {namespace} does not exist yet"));
         }
     }

@@ -2,13 +2,15 @@
 //! as in Temporal's own command.
 
 use crate::cli::Failure;
+use crate::cli::cluster::ASK_LIMIT;
 use crate::config;
 use std::path::PathBuf;
 use std::time::Duration;
 use steadfast_net::Dialer;
 use steadfast_net::http_get::HttpConnection;
 use steadfast_proto::internal::admin::v1::admin_service_client::AdminServiceClient;
-use steadfast_sdk::client::{ClientProfile, ConnectOptions, Measured, Pem};
+use steadfast_proto::temporal::workflowservice::v1::DescribeNamespaceRequest;
+use steadfast_sdk::client::{ClientProfile, ConnectOptions, Measured, Pem, Service};
 
 /// Options of each command that connects to a cluster.
 #[derive(Debug, Clone, Default, clap::Args)]
@@ -160,6 +162,16 @@ impl std::ops::DerefMut for Admin {
     fn deref_mut(&mut self) -> &mut Self::Target {
         &mut self.client
     }
+}
+
+/// Returns whether the server says within [`ASK_LIMIT`] that the namespace does not exist.
+pub(super) async fn lacks_namespace(mut service: Service, namespace: &str) -> bool {
+    let request = DescribeNamespaceRequest {
+        namespace: namespace.to_owned(),
+        ..Default::default()
+    };
+    let described = tokio::time::timeout(ASK_LIMIT, service.describe_namespace(request)).await;
+    matches!(described, Ok(Err(status)) if status.code() == tonic::Code::NotFound)
 }
 
 /// Returns the error of a call to an address, with the cause if there was no connection.

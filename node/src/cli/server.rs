@@ -302,16 +302,28 @@ pub(super) fn run_with(args: ServerArgs, more: MoreArgs) -> Result<(), Failure> 
             "listens beyond this machine {exposure}"
         );
     }
-    let runtime = tokio::runtime::Builder::new_multi_thread()
-        .thread_name("steadfast")
-        .enable_all()
-        .build()
+    let runtime = crate::node::runtime("steadfast", api_threads()?)
         .map_err(|error| Failure::failed(format!("cannot start the async runtime: {error}")))?;
     let sizes = Sizes::of_memory(more.memory_mib);
     let result = runtime.block_on(serve(args, sizes, identity, files, audit_watchdog));
     // Limits the wait, because a thread may hang in a system call.
     runtime.shutdown_timeout(Duration::from_millis(500));
     result
+}
+
+/// Leaves one core to the threads of Raft, the log and the state. A thread without a core of its own
+/// would only be woken to find no work. tokio's variable chooses another number.
+fn api_threads() -> Result<usize, Failure> {
+    let Some(chosen) = std::env::var_os("TOKIO_WORKER_THREADS") else {
+        let cores = std::thread::available_parallelism().map_or(1, usize::from);
+        return Ok((cores - 1).max(1));
+    };
+    let number = chosen.to_str().and_then(|text| text.parse().ok());
+    number.filter(|number| *number > 0).ok_or_else(|| {
+        Failure::failed(format!(
+            "TOKIO_WORKER_THREADS is {chosen:?}; set it to a number above 0, or remove it"
+        ))
+    })
 }
 
 /// Makes the kernel kill this process when its parent ends, for whatever reason.

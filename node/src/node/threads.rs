@@ -1,4 +1,5 @@
-//! The threads that write the log and the state files. The node stops when one of them fails.
+//! The threads of a node: its runtimes, and the writers of the log and of the state files. The node
+//! stops when a writer fails.
 
 use super::{Environment, Threads};
 use crate::shard::StateRecord;
@@ -6,6 +7,7 @@ use std::io;
 use steadfast_raft::Watchdog;
 use steadfast_storage::log::LogWriter;
 use steadfast_storage::state::Keeper;
+use tokio::runtime::{Builder, Runtime};
 use tokio::sync::oneshot;
 
 /// Ends with the thread.
@@ -53,4 +55,21 @@ pub(super) fn run_keeper(
         }
     }
     Ok(end)
+}
+
+/// Starts a runtime with this many threads.
+#[allow(
+    unexpected_cfgs,
+    reason = "the flag of tokio, which `.cargo/config.toml` sets"
+)]
+pub(crate) fn runtime(name: &str, threads: usize) -> io::Result<Runtime> {
+    let mut builder = Builder::new_multi_thread();
+    // Runs tasks in the order in which they were woken. Otherwise a connection runs after each
+    // answer, and writes it alone. With more threads, each such task would wake another thread.
+    #[cfg(tokio_unstable)]
+    if threads == 1 {
+        builder.disable_lifo_slot();
+    }
+    builder.worker_threads(threads).thread_name(name);
+    builder.enable_all().build()
 }

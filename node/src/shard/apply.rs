@@ -10,9 +10,9 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use steadfast_engine::isolate::{Broken, apply_isolated};
-use steadfast_engine::mutation::Proposed;
+use steadfast_engine::mutation::{ProposalId, Proposed};
 use steadfast_engine::read::namespace;
-use steadfast_engine::{Applied, Effect, Mutation};
+use steadfast_engine::{Applied, Effect, Mutation, Refusal, Reply};
 use steadfast_planted::{Bug, planted};
 use steadfast_raft::{
     Committed, Content, Fault, MissingFile, Position, SnapshotFiles, SnapshotSource, SnapshotStage,
@@ -60,8 +60,14 @@ impl Machine {
                 self.core
                     .telemetry
                     .applied(batch.iter().map(|proposed| &*proposed.mutation));
+                // Releases the results together. So calls wake once, their answers share a write,
+                // and their views do not make the next merge copy parts of the overlay.
+                let mut results = Vec::with_capacity(batch.len());
                 for proposed in &batch {
-                    self.apply_mutation(proposed, position)?;
+                    results.push(self.apply_mutation(proposed, position)?);
+                }
+                for (proposed, (reply, effects)) in batch.iter().zip(results) {
+                    self.release(proposed.proposal, reply, effects);
                 }
                 if batch.is_empty() {
                     self.core.store.merge(Vec::new(), position);
@@ -83,7 +89,11 @@ impl Machine {
         Ok(())
     }
 
-    fn apply_mutation(&mut self, proposed: &Proposed, position: Position) -> Result<(), Fault> {
+    fn apply_mutation(
+        &mut self,
+        proposed: &Proposed,
+        position: Position,
+    ) -> Result<(Result<Reply, Refusal>, Vec<Effect>), Fault> {
         let core = &self.core;
         // For traces of simulations. Costs one comparison when tracing is off.
         tracing::trace!(
@@ -115,6 +125,12 @@ impl Machine {
             core.count_closed(&changes, proposed.now);
         }
         core.store.merge(convert_changes(changes), position);
+        Ok((reply, effects))
+    }
+
+    /// Carries out the effects of an applied mutation, and answers its caller.
+    fn release(&self, proposal: ProposalId, reply: Result<Reply, Refusal>, effects: Vec<Effect>) {
+        let core = &self.core;
         let used: BTreeSet<_> = effects
             .iter()
             .filter_map(|effect| match effect {
@@ -138,13 +154,12 @@ impl Machine {
         if !self.again && !core.in_minority() {
             core.release(effects);
         }
-        if proposed.proposal.boot == core.boot {
+        if proposal.boot == core.boot {
             // Does nothing for the proposal of an earlier office: its call has ended.
             core.as_leader(|office| {
-                core.settle(office, proposed.proposal.sequence, Ok(reply), &used);
+                core.settle(office, proposal.sequence, Ok(reply), &used);
             });
         }
-        Ok(())
     }
 }
 

@@ -3,7 +3,7 @@
 
 use super::{Core, Shard};
 use std::time::Duration;
-use tokio::time::{Instant, sleep, timeout};
+use tokio::time::{Instant, timeout};
 
 /// After this long without a leader any voter may stand for election: a wrong clock is better than
 /// no leader. A leader reports once a second, so a shorter time would be unreliable.
@@ -42,7 +42,7 @@ pub(super) async fn watch(core: &Core) {
                 );
             }
         }
-        sleep(CHECK_INTERVAL).await;
+        core.beat(CHECK_INTERVAL).await;
     }
 }
 

@@ -19,7 +19,7 @@ impl Core {
                 (Effect::TaskAssigned { reservation, task }, office) => {
                     self.deliver(office, reservation.poll, &task);
                 }
-                (Effect::RunChanged { run, closed: _ }, _) => self.watchers.changed(&run),
+                (Effect::RunChanged { run, closed }, _) => self.watchers.changed(&run, closed),
                 (
                     Effect::UpdateChanged {
                         run,

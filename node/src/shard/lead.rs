@@ -2,7 +2,7 @@
 //! knows cluster time. It serves clients once the cluster is set up.
 
 use super::{Class, Core, Office, Unavailable};
-use super::{lost_tasks, mark, propose, soundness};
+use super::{loops, lost_tasks, mark, propose, soundness};
 use crate::{batch, outbox, outgoing, timers};
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -145,15 +145,16 @@ async fn lead(core: &Core, office: &Office, meta: &Meta) {
     core.limit_rates(office);
     follow_versions(core, office);
     core.open_office(office);
-    tokio::join!(
-        timers::run(core, office),
-        outbox::run(core, office),
-        outgoing::run(core, office),
-        batch::run(core, office),
-        mark::propose(core, office),
-        lost_tasks::watch(core, office),
-        watch_queues(core, office)
-    );
+    loops::run_all([
+        Box::pin(timers::run(core, office)),
+        Box::pin(outbox::run(core, office)),
+        Box::pin(outgoing::run(core, office)),
+        Box::pin(batch::run(core, office)),
+        Box::pin(mark::propose(core, office)),
+        Box::pin(lost_tasks::watch(core, office)),
+        Box::pin(watch_queues(core, office)),
+    ])
+    .await;
 }
 
 /// Starts cluster time. Waits up to [`CLOCKS_WAIT`] for the clocks of a majority: without them
@@ -231,7 +232,7 @@ async fn raise_engine_version_at_start(
 async fn watch_queues(core: &Core, office: &Office) {
     let mut swept = Instant::now();
     loop {
-        sleep(UNATTENDED_CHECK_INTERVAL).await;
+        core.beat(UNATTENDED_CHECK_INTERVAL).await;
         follow_versions(core, office);
         if swept.elapsed() >= SWEEP_INTERVAL {
             swept = Instant::now();

@@ -11,7 +11,7 @@ use steadfast_engine::read::namespace;
 use steadfast_engine::resume::{self, StartedWorkflowTask};
 use steadfast_engine::rules::Rule;
 use steadfast_engine::{Fault, Mutation, Timestamp};
-use tokio::time::{Instant, sleep};
+use tokio::time::Instant;
 
 /// A node that was silent for this long counts as dead. Nodes send a message once a second. A wrong
 /// guess costs a workflow one more attempt.
@@ -127,7 +127,7 @@ pub(super) async fn watch(core: &Core, office: &Office) {
     let mut recheck_until = Instant::now();
     let mut looked = Instant::now();
     loop {
-        sleep(CHECK_INTERVAL).await;
+        core.beat(CHECK_INTERVAL).await;
         let Some(alive) = core.processes.alive(core.boot) else {
             continue;
         };

@@ -3,7 +3,7 @@
 use super::{Core, Office, Unavailable};
 use std::sync::atomic::Ordering;
 use std::time::Duration;
-use tokio::time::{Instant, sleep, timeout};
+use tokio::time::{Instant, timeout};
 
 const CHECK_INTERVAL: Duration = Duration::from_millis(250);
 /// When writes pause for this long, a mark frees an overlay of at least [`IDLE_BYTES_MIN`].
@@ -25,7 +25,11 @@ pub(super) async fn propose(core: &Core, office: &Office) {
     let durable = core.store.durable();
     let mut pause = Pause::default();
     loop {
-        sleep(CHECK_INTERVAL).await;
+        core.beat(CHECK_INTERVAL).await;
+        // The round after a late one comes early, and the last mark may not be applied yet.
+        if proposed.is_some_and(|at| at.elapsed() < CHECK_INTERVAL / 2) {
+            continue;
+        }
         let is_idle = pause.frees_overlay(core.store.active_bytes());
         let changed = core.store.counters().overlay_records > 0;
         // The age counts from the last mark, and a node that has just started takes a mark at once.
@@ -144,7 +148,7 @@ pub(super) async fn watch_disk(core: &Core) {
                  the file system of the data directory"
             ),
         }
-        sleep(if low {
+        core.beat(if low {
             LOW_DISK_CHECK_INTERVAL
         } else {
             DISK_CHECK_INTERVAL

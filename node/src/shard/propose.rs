@@ -25,6 +25,12 @@ const ENTRIES_IN_FLIGHT: usize = 4;
 const GATHERED_ITEMS_MIN: usize = ENTRY_MUTATIONS / 2;
 /// How long an item waits at most for more items, or for the previous entry.
 const GATHERING_TIME_MAX: Duration = Duration::from_millis(5);
+/// An entry with this many items shows that more calls are on their way.
+const BUSY_ITEMS_MIN: usize = 4;
+/// How often the runtime may read its connections before a busy node builds an entry.
+const BUSY_TURNS: usize = 8;
+/// No further turn begins after this time, which adds to [`GATHERING_TIME_MAX`].
+const BUSY_TIME_MAX: Duration = Duration::from_millis(5);
 
 /// Delay before a refusal is reported. Without it polls would claim the same tasks again at once,
 /// and be refused again at once, for as long as this node leads without a majority.
@@ -187,13 +193,13 @@ impl Office {
 
 /// The proposer loop. An entry costs each replica much, and a mutation in an entry costs little. So
 /// while an entry is in progress, the next one collects items for [`GATHERING_TIME_MAX`], or until
-/// it has [`GATHERED_ITEMS_MIN`].
+/// it has [`GATHERED_ITEMS_MIN`]. A busy node then also waits for [`let_calls_in`].
 pub(super) async fn run(core: &Core, office: &Office, mut queue: mpsc::UnboundedReceiver<Queued>) {
     let mut entries = FuturesUnordered::new();
     let mut queued = Vec::with_capacity(ENTRY_MUTATIONS);
     let mut gathers_until = Instant::now();
     let mut brake = Brake::new(core.sizes.mark_bytes);
-    let mut wants_mark = false;
+    let (mut wants_mark, mut is_busy) = (false, false);
     loop {
         let free = ENTRY_MUTATIONS - queued.len();
         tokio::select! {
@@ -231,9 +237,27 @@ pub(super) async fn run(core: &Core, office: &Office, mut queue: mpsc::Unbounded
             gathers_until = Instant::now() + GATHERING_TIME_MAX;
             continue;
         }
+        if is_busy {
+            let_calls_in(&mut queue, &mut queued).await;
+        }
+        is_busy = queued.len() >= BUSY_ITEMS_MIN;
         for entry in build_entries(core, office, queued.drain(..)) {
             entries.extend(propose_entry(core, office, entry));
         }
+    }
+}
+
+/// Lets the runtime work on the calls that have already arrived, so that they share the next entry.
+/// Never sleeps: without such calls, this takes microseconds.
+async fn let_calls_in(queue: &mut mpsc::UnboundedReceiver<Queued>, queued: &mut Vec<Queued>) {
+    let until = Instant::now() + BUSY_TIME_MAX;
+    for _ in 0..BUSY_TURNS {
+        let free = ENTRY_MUTATIONS - queued.len();
+        if free == 0 || until <= Instant::now() {
+            return;
+        }
+        tokio::task::yield_now().await;
+        queued.extend(std::iter::from_fn(|| queue.try_recv().ok()).take(free));
     }
 }
 
@@ -401,5 +425,58 @@ fn settle_entry(
     };
     for sequence in sequences {
         core.settle(office, sequence, Err(outcome.clone()), &BTreeSet::new());
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use std::pin::pin;
+
+    fn item(sequence: u64) -> Queued {
+        Queued::Mutation {
+            sequence,
+            bytes: Vec::new(),
+            wanted: Vec::new(),
+        }
+    }
+
+    /// Runs `let_calls_in` while each turn brings `arriving` items and takes `turn_time`. Returns how
+    /// many items it took. Checks that the others stay in the queue, in order.
+    async fn taken(arriving: usize, turn_time: Duration) -> usize {
+        let (sender, mut queue) = mpsc::unbounded_channel();
+        let (mut queued, mut sent) = (Vec::new(), 0);
+        {
+            let mut letting = pin!(let_calls_in(&mut queue, &mut queued));
+            while futures::poll!(&mut letting).is_pending() {
+                for _ in 0..arriving {
+                    sender.send(item(sent)).unwrap();
+                    sent += 1;
+                }
+                tokio::time::advance(turn_time).await;
+            }
+        }
+        let count = queued.len();
+        queued.extend(std::iter::from_fn(|| queue.try_recv().ok()));
+        let sequences = queued.iter().map(|item| match item {
+            Queued::Mutation { sequence, .. } => *sequence,
+            Queued::Look(_) => unreachable!("the test sends mutations only"),
+        });
+        assert!(sequences.eq(0..sent));
+        count
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn calls_that_never_end_do_not_hold_an_entry_back() {
+        assert_eq!(taken(1, Duration::ZERO).await, BUSY_TURNS);
+        assert_eq!(taken(1, BUSY_TIME_MAX / 2).await, 2);
+        assert_eq!(taken(1, BUSY_TIME_MAX).await, 1);
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn calls_beyond_a_full_entry_stay_queued() {
+        for arriving in [ENTRY_MUTATIONS, ENTRY_MUTATIONS + 1] {
+            assert_eq!(taken(arriving, Duration::ZERO).await, ENTRY_MUTATIONS);
+        }
     }
 }

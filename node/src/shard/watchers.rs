@@ -1,11 +1,11 @@
 //! Calls that wait for a run to change.
 
-use super::{Core, Unavailable, View};
+use super::{Core, Shard, Unavailable, View};
 use parking_lot::{Mutex, MutexGuard};
 use std::collections::BTreeMap;
 use std::sync::Arc;
-use steadfast_engine::Fault;
 use steadfast_engine::id::RunRef;
+use steadfast_engine::{Fault, read};
 use tokio::sync::Notify;
 use tokio::time::{Instant, timeout_at};
 
@@ -15,7 +15,20 @@ const WATCHERS_MAX: usize = 20_000;
 #[derive(Debug, Default)]
 struct State {
     count: usize,
-    runs: BTreeMap<RunRef, (usize, Arc<Notify>)>,
+    runs: BTreeMap<RunRef, (usize, Arc<Wakers>)>,
+}
+
+/// The changes of a run that wake a call.
+#[derive(Debug, Clone, Copy)]
+pub(super) enum WakeAt {
+    AnyChange,
+    Close,
+}
+
+#[derive(Debug, Default)]
+struct Wakers {
+    changed: Notify,
+    closed: Notify,
 }
 
 /// The calls that wait for each run.
@@ -25,7 +38,7 @@ pub(super) struct RunWatchers(Mutex<State>);
 struct Watcher<'a> {
     watchers: &'a RunWatchers,
     run: &'a RunRef,
-    notify: Arc<Notify>,
+    wakers: Arc<Wakers>,
 }
 
 impl RunWatchers {
@@ -35,19 +48,22 @@ impl RunWatchers {
             return None;
         }
         state.count += 1;
-        let (count, notify) = state.runs.entry(run.clone()).or_default();
+        let (count, wakers) = state.runs.entry(run.clone()).or_default();
         *count += 1;
         Some(Watcher {
             watchers: self,
             run,
-            notify: notify.clone(),
+            wakers: wakers.clone(),
         })
     }
 
     /// Wakes the calls that wait for a run, because it has new events or has closed.
-    pub(super) fn changed(&self, run: &RunRef) {
-        if let Some((_, notify)) = self.lock().runs.get(run) {
-            notify.notify_waiters();
+    pub(super) fn changed(&self, run: &RunRef, is_closed: bool) {
+        if let Some((_, wakers)) = self.lock().runs.get(run) {
+            wakers.changed.notify_waiters();
+            if is_closed {
+                wakers.closed.notify_waiters();
+            }
         }
     }
 
@@ -69,12 +85,28 @@ impl Drop for Watcher<'_> {
     }
 }
 
+impl Shard {
+    /// Waits until a run is closed or gone, or until the deadline. Returns the last view.
+    pub(crate) async fn run_closed(
+        &self,
+        run: &RunRef,
+        deadline: Instant,
+    ) -> Result<View, Unavailable> {
+        let is_closed = |view: &View| Ok(read::run(view, run)?.is_none_or(|it| it.close.is_some()));
+        let closed = self
+            .core
+            .wait_for_run(run, WakeAt::Close, deadline, is_closed);
+        closed.await
+    }
+}
+
 impl Core {
-    /// Waits until the condition holds, or until the deadline. Checks the condition after each
-    /// change of the run. Returns the last view.
+    /// Waits until the condition holds, or until the deadline. Checks the condition after the
+    /// changes that `wake_at` names. Returns the last view.
     pub(super) async fn wait_for_run(
         &self,
         run: &RunRef,
+        wake_at: WakeAt,
         deadline: Instant,
         is_reached: impl Fn(&View) -> Result<bool, Fault>,
     ) -> Result<View, Unavailable> {
@@ -85,7 +117,10 @@ impl Core {
             ));
         };
         loop {
-            let changed = watcher.notify.notified();
+            let changed = match wake_at {
+                WakeAt::AnyChange => watcher.wakers.changed.notified(),
+                WakeAt::Close => watcher.wakers.closed.notified(),
+            };
             tokio::pin!(changed);
             // Registers before the read, so that no change after the read is missed.
             changed.as_mut().enable();

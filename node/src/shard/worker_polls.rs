@@ -13,7 +13,7 @@ use std::time::Duration;
 use steadfast_engine::id::{QueueKey, TaskKind};
 use steadfast_engine::mutation::TaskToken;
 use steadfast_engine::read::namespace::by_number;
-use tokio::time::{Instant, sleep};
+use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
 /// How long a shutdown is remembered. A poll that the worker sent before may arrive this much later.
@@ -164,7 +164,7 @@ pub(super) fn end_polls(core: &Core, queues: &[QueueKey], instance_key: &str) {
 /// Returns the unanswered tasks of stopped workers to their queues. Runs on every node.
 pub(super) async fn watch(core: &Core) {
     loop {
-        sleep(CHECK_INTERVAL).await;
+        core.beat(CHECK_INTERVAL).await;
         for task in core.worker_polls.unanswered() {
             // Refused without harm if the worker has answered.
             core.return_task(task, "its worker has shut down");

@@ -4,10 +4,13 @@
 use bincode::Options;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
+use std::io;
 
 /// The version byte that [`encode`] writes first. Fields and variants of encoded types must not be
 /// reordered or removed, and new ones must come last. Any other change needs a new version.
 pub const VERSION: u8 = 1;
+/// The first size of the buffer, which most values fit.
+const FIRST_BYTES: usize = 256;
 
 /// The reason why a value could not be encoded.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
@@ -60,14 +63,44 @@ fn options(limit: u64) -> impl Options {
 /// # Errors
 /// When the value is too large, or bincode cannot represent its type.
 pub fn encode<T: Serialize>(value: &T, limit: u64) -> Result<Vec<u8>, EncodeError> {
-    let mut bytes = vec![VERSION];
+    let mut bytes = Vec::with_capacity(FIRST_BYTES);
+    bytes.push(VERSION);
+    let mut limited = Limited { bytes, limit };
+    // With a limit of its own, bincode would serialise the value twice.
     options(limit)
-        .serialize_into(&mut bytes, value)
+        .with_no_limit()
+        .serialize_into(&mut limited, value)
         .map_err(|error| match *error {
-            bincode::ErrorKind::SizeLimit => EncodeError::TooLarge { limit },
+            bincode::ErrorKind::Io(_) => EncodeError::TooLarge { limit },
             other => EncodeError::Unsupported(other.to_string()),
         })?;
-    Ok(bytes)
+    Ok(limited.bytes)
+}
+
+/// A buffer that takes at most `limit` bytes after the version.
+struct Limited {
+    bytes: Vec<u8>,
+    limit: u64,
+}
+
+impl io::Write for Limited {
+    #[inline]
+    fn write(&mut self, more: &[u8]) -> io::Result<usize> {
+        if (self.bytes.len() - 1 + more.len()) as u64 > self.limit {
+            return Err(io::ErrorKind::WriteZero.into());
+        }
+        self.bytes.extend_from_slice(more);
+        Ok(more.len())
+    }
+
+    #[inline]
+    fn write_all(&mut self, more: &[u8]) -> io::Result<()> {
+        self.write(more).map(drop)
+    }
+
+    fn flush(&mut self) -> io::Result<()> {
+        Ok(())
+    }
 }
 
 /// Decodes what [`encode`] wrote.

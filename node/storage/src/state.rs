@@ -21,6 +21,7 @@ mod fronts;
 #[doc(hidden)]
 pub mod fuzz;
 mod gaps;
+mod headed_key;
 mod index;
 mod keeper;
 mod layer_cursor;

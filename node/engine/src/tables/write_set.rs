@@ -308,6 +308,9 @@ impl<'tables> WriteSet<'tables> {
             std::ops::Bound::Excluded(to),
         ));
         let changed: Vec<_> = changed.collect();
+        if changed.is_empty() {
+            return stored(limit);
+        }
         let deleted = changed
             .iter()
             .filter(|(_, change)| change.is_none())

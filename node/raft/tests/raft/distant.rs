@@ -35,7 +35,9 @@ async fn a_fitting_heartbeat_interval_keeps_a_distant_cluster_going_while_it_is_
 async fn a_status_that_waited_while_the_process_was_stopped_is_not_fresh() {
     let memory = Memory::voters(3, DELAY, 23, |_| {}).await;
     for _ in 0..100 {
-        sleep(Duration::from_millis(1017)).await;
+        // The first exchange after a pause may fail with its connection. The second one ends, and the
+        // third one is on its way.
+        sleep(Duration::from_millis(2017)).await;
         // Makes all messages on their way and all timers late.
         advance(Duration::from_secs(10)).await;
     }

@@ -62,6 +62,21 @@ async fn append_does_not_wait_for_the_disk() {
     assert_eq!(log.try_get_log_entries(0..1).await.unwrap(), [entry(0)]);
 }
 
+#[tokio::test(start_paused = true)]
+async fn a_broken_log_fails_the_append_of_entries_that_it_does_not_take() {
+    let disk = SimulatedDisk::new();
+    let mut log = store(&disk);
+    disk.fail_sync(1);
+    for index in 0..3 {
+        let (done, durable) = Types::oneshot();
+        let taken = log.append([entry(index)], IOFlushed::signal(done)).await;
+        let held = log.try_get_log_entries(index..=index).await;
+        assert_eq!(taken.is_ok(), held.is_ok_and(|held| !held.is_empty()));
+        drop(durable.await);
+    }
+    assert!(log.append([entry(3)], IOFlushed::noop()).await.is_err());
+}
+
 /// A former leader still reads entries for its followers while its log is truncated.
 #[tokio::test(start_paused = true)]
 async fn entries_that_were_truncated_are_missing_for_who_reads_them_and_no_fault() {

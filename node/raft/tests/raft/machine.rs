@@ -36,6 +36,8 @@ type Hook = Box<dyn FnOnce() + Send>;
 pub(crate) struct State {
     pub(crate) values: Vec<Bytes>,
     pub(crate) position: Option<Position>,
+    /// Calls of `apply`.
+    pub(crate) batches: usize,
     membership: Bytes,
     on_membership: Option<Hook>,
 }
@@ -236,6 +238,7 @@ impl StateMachine for TestMachine {
     fn apply(&mut self, batch: Vec<Committed>) -> Result<(), Fault> {
         self.0.gate.pass();
         let mut state = self.0.state();
+        state.batches += 1;
         for committed in batch {
             if let Some(last) = state.position {
                 assert!(

@@ -231,3 +231,22 @@ async fn what_is_committed_travels_with_the_next_entry_and_soon_without_one() {
         told.elapsed()
     );
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_follower_applies_a_stream_of_entries_in_batches_and_stays_close() {
+    let memory = Memory::three(7, |_| {}).await;
+    let leader = memory.leader(None).await;
+    let follower = &memory.follower(leader.node.id()).machine;
+    let (before, begun) = (follower.state().batches, Instant::now());
+    let mut committed = Vec::new();
+    for number in 0..200 {
+        leader.node.propose(&value(number)).await.unwrap();
+        committed.push(Instant::now());
+        sleep(Duration::from_millis(1)).await;
+        let oldest_missing = committed.get(follower.state().values.len());
+        assert!(oldest_missing.is_none_or(|at| at.elapsed() < Duration::from_millis(50)));
+    }
+    let batches = (follower.state().batches - before) as u128;
+    let elapsed = begun.elapsed().as_millis();
+    assert!(batches <= elapsed / 15, "{batches} batches in {elapsed} ms");
+}

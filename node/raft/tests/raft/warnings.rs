@@ -13,6 +13,9 @@ pub(crate) struct Warnings(Arc<Mutex<Vec<String>>>);
 impl Warnings {
     /// Collects all warnings of this thread until the guard is dropped.
     pub(crate) fn hear() -> (Warnings, DefaultGuard) {
+        // If a thread without a subscriber reaches a warning first, tracing may switch that
+        // warning off for all threads. The second call fails without harm.
+        tracing::subscriber::set_global_default(Warnings::default()).ok();
         let warnings = Warnings::default();
         let guard = tracing::subscriber::set_default(warnings.clone());
         (warnings, guard)

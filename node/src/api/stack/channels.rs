@@ -2,6 +2,7 @@
 
 use super::body::WholeAnswer;
 use crate::api::{HEADER_BYTES_MAX, STREAMS_MAX};
+use futures::future::BoxFuture;
 use h2::Reason;
 use http::{Request, Response};
 use parking_lot::Mutex;
@@ -57,8 +58,18 @@ impl Channels {
         Self(Mutex::default(), dialer)
     }
 
-    /// Sends a call and collects its whole answer.
-    pub(super) async fn send(
+    /// Sends a call and collects its whole answer. The future is boxed, so that it does not enlarge
+    /// the calls that a leader answers.
+    pub(super) fn send<'a>(
+        &'a self,
+        address: &'a str,
+        is_poll: bool,
+        request: Request<Body>,
+    ) -> BoxFuture<'a, Result<Response<WholeAnswer>, CallFailure>> {
+        Box::pin(self.exchange(address, is_poll, request))
+    }
+
+    async fn exchange(
         &self,
         address: &str,
         is_poll: bool,

@@ -1,6 +1,6 @@
 //! The outermost layer: counts each call of a client, and writes its line of the audit log.
 
-use super::{Answer, Call, Facts, Next, Step};
+use super::{Answer, Call, CallParts, Facts, Next, Step};
 use crate::access::{Audit, Line, Right};
 use crate::api::Api;
 use crate::api::call::{Arrived, FORWARDED_HEADER, POLL_HEADER};
@@ -52,14 +52,14 @@ impl Observe {
         parts.extensions.insert(Arrived(arrived));
         parts.extensions.insert(facts.clone());
         let mut observed = (!is_forwarded).then(|| Observed::begin(self, rpc, origin, &facts));
-        let call = Call {
+        let call = Box::new(CallParts {
             rpc,
             parts,
             body,
             request: Default::default(),
             arrived,
             facts,
-        };
+        });
         let answer = self.0.shard.watchdog().call(next.call(call)).await;
         let answer: Answer = answer.unwrap_or_else(|| Err(Status::internal(PANICKED)));
         let answer = answer.unwrap_or_else(Status::into_http);

@@ -1,6 +1,8 @@
 //! Starts workflows and polls for their tasks.
 
+use crate::cli::Failure;
 use crate::cli::bench::{BenchArgs, random_bytes};
+use crate::cli::remote::lacks_namespace;
 use hdrhistogram::Histogram;
 use parking_lot::Mutex;
 use std::collections::BTreeMap;
@@ -59,6 +61,17 @@ pub(super) struct Measured {
     pub(super) last_error: String,
     pub(super) start: [f64; 2],
     pub(super) end_to_end: [f64; 2],
+}
+
+/// Fails if the namespace does not exist. Other errors are left to the load, which repeats its calls.
+pub(super) async fn require_namespace(client: &RawClient) -> Result<(), Failure> {
+    let namespace = client.namespace();
+    if lacks_namespace(client.service(0), namespace).await {
+        return Err(Failure::failed(format!(
+            "the namespace {namespace:?} does not exist; create it, or correct --namespace"
+        )));
+    }
+    Ok(())
 }
 
 fn histogram() -> Mutex<Histogram<u64>> {

@@ -11,9 +11,10 @@ const BLOCK_BYTES: usize = 8 << 20;
 
 /// Frees a page each second, until the result is dropped.
 pub(super) fn start(shard: &Shard) -> AbortOnDropHandle<()> {
-    AbortOnDropHandle::new(shard.watchdog().task("free memory", async {
+    let own = shard.clone();
+    AbortOnDropHandle::new(shard.watchdog().task("free memory", async move {
         loop {
-            tokio::time::sleep(INTERVAL).await;
+            own.beat(INTERVAL).await;
             drop(std::hint::black_box(Vec::<u8>::with_capacity(BLOCK_BYTES)));
         }
     }))

@@ -31,7 +31,7 @@ pub(super) fn watch(shard: &Shard) -> io::Result<AbortOnDropHandle<()>> {
     let own = shard.clone();
     let probe = shard.watchdog().task("stall probe", async move {
         while probed.send(()).is_ok() {
-            tokio::time::sleep(PROBE_INTERVAL).await;
+            own.beat(PROBE_INTERVAL).await;
             // A fault is an answer, too. Other readers report it.
             drop(own.view().get(UNUSED_KEY));
         }

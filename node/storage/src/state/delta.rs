@@ -5,6 +5,7 @@ use super::dead_ranges;
 use super::fault::StateError;
 use super::files::Files;
 use super::fronts::FrontChange;
+use super::headed_key::HeadedKey;
 use super::manifest::{Layer, Manifest};
 use super::options::StateOptions;
 use super::overlay::Frozen;
@@ -14,6 +15,7 @@ use super::shared::Shared;
 use super::stored::Stored;
 use super::table::Partition;
 use super::table_writer::TableWriter;
+use std::hint::black_box;
 use std::ops::Bound;
 use std::sync::Arc;
 use steadfast_planted::{Bug, planted};
@@ -33,7 +35,7 @@ pub(crate) struct Delta<R> {
     before: Arc<Stored>,
     last_partitions: Vec<Option<(usize, Partition)>>,
     writer: TableWriter,
-    cursor: Option<Key>,
+    cursor: Option<HeadedKey>,
     /// The sum of the hashes, and the bytes, of the records that the delta replaces or deletes.
     replaced: (u128, u64),
     added_bytes: u64,
@@ -77,10 +79,17 @@ impl<R: Record> Delta<R> {
     pub(crate) fn step(&mut self) -> Result<bool, StateError> {
         let from = self.cursor.take().map_or(Bound::Unbounded, Bound::Excluded);
         let (frozen, bytes_before) = (self.frozen.clone(), self.added_bytes);
-        let records = frozen.records.range::<_, Key>((from, Bound::Unbounded));
+        let records = frozen
+            .records
+            .range::<_, HeadedKey>((from, Bound::Unbounded));
+        let records: Vec<_> = records.take(STEP_RECORDS).collect();
+        // The records lie all over the memory. In so short a loop, the processor fetches many at once.
+        for (key, record) in &records {
+            black_box((key.bytes.last().copied(), record.as_deref().map(R::weight)));
+        }
         for (count, (key, record)) in (1..).zip(records) {
             if !(count == STEP_RECORDS && record.is_some() && planted(Bug::RecordDroppedAtMark)) {
-                self.write(key, record.as_deref().map(R::encode).as_deref())?;
+                self.write(&key.bytes, record.as_deref().map(R::encode).as_deref())?;
             }
             if count == STEP_RECORDS || self.added_bytes - bytes_before >= STEP_BYTES {
                 self.cursor = Some(key.clone());

@@ -6,9 +6,12 @@
 //! empty queue, so that the next one need not search the disk. Gaps only make scans faster and
 //! never change their results.
 
+use super::headed_key::{HeadedKey, Sought};
 use super::record::{Key, key_after};
-use imbl::OrdMap;
+use equivalent::Comparable;
 use parking_lot::{Mutex, MutexGuard};
+use std::ops::Range;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
 /// Limits the remembered gaps. Beyond the limit, all are dropped, because finding a gap again costs
@@ -17,73 +20,71 @@ const GAPS_MAX: usize = 1_024;
 /// Limits the gaps that scans can report between two merges.
 const LEARNED_MAX: usize = 16;
 
-/// Disjoint ranges without a live record in any layer. Each maps its first key to its end, which is
-/// exclusive. Cheap to clone. A view has the gaps of its position.
+/// Disjoint ranges without a live record in any layer, in order. Each has its first key and its
+/// end, which is exclusive. Cheap to clone. A view has the gaps of its position.
 #[derive(Debug, Clone, Default)]
-pub(crate) struct Gaps(OrdMap<Key, Key>);
+pub(crate) struct Gaps(Arc<Vec<(HeadedKey, Key)>>);
 
 impl Gaps {
+    /// Returns the place and the end of the last gap that begins at or before this key.
+    fn last_from(&self, key: &[u8]) -> Option<(usize, &Key)> {
+        let key = Sought::new(key);
+        let after = self
+            .0
+            .partition_point(|(start, _)| key.compare(start).is_ge());
+        after.checked_sub(1).map(|at| (at, &self.0[at].1))
+    }
+
     /// Returns the end (exclusive) of the gap that contains this key.
     pub(crate) fn end_of(&self, key: &[u8]) -> Option<&Key> {
-        let (_, end) = self.0.get_prev(key)?;
+        let (_, end) = self.last_from(key)?;
         (key < &end[..]).then_some(end)
     }
 
     /// Removes a key from its gap, because the key has a live record again.
     pub(crate) fn put(&mut self, key: &Key) {
-        let Some((start, end)) = self.0.get_prev(key) else {
+        let Some((at, _)) = self.last_from(key).filter(|(_, end)| key < *end) else {
             return;
         };
-        if key >= end {
-            return;
-        }
-        let (start, end) = (start.clone(), end.clone());
-        let after = Key::from(key_after(key));
-        if start == *key {
-            self.0.remove(&start);
-        } else {
-            self.0.insert(start, key.clone());
-        }
-        if after < end {
-            self.insert(after, end);
-        }
+        let (start, end) = self.0[at].clone();
+        let parts = [
+            (start, key.clone()),
+            (Key::from(key_after(key)).into(), end),
+        ];
+        let parts = parts.into_iter().filter(|(start, end)| start.bytes < *end);
+        self.replace(at..at + 1, parts);
     }
 
     /// Extends the gap that ends at this key, because the record of the key was deleted.
     pub(crate) fn delete(&mut self, key: &Key) {
-        let Some((start, end)) = self.0.get_prev(key) else {
-            return;
-        };
-        if end == key {
-            let start = start.clone();
-            self.add(start, key_after(key).into());
+        if self.last_from(key).is_some_and(|(_, end)| end == key) {
+            self.add(key.clone(), key_after(key).into());
         }
     }
 
     /// Adds a gap.
-    fn add(&mut self, from: Key, to: Key) {
+    fn add(&mut self, mut from: Key, mut to: Key) {
         if from >= to {
             return;
         }
-        let (mut start, mut end) = (from, to);
         // Merges all gaps that overlap or touch, because none of them has a live record.
-        while let Some((other, other_end)) = self.0.get_prev(&end) {
-            if *other_end < start {
-                break;
-            }
-            let (other, other_end) = (other.clone(), other_end.clone());
-            self.0.remove(&other);
-            start = start.min(other);
-            end = end.max(other_end);
+        let after = self.last_from(&to).map_or(0, |(at, _)| at + 1);
+        let before = self.0[..after].iter().rposition(|(_, end)| *end < from);
+        let merged = before.map_or(0, |at| at + 1)..after;
+        if !merged.is_empty() {
+            from = from.min(self.0[merged.start].0.bytes.clone());
+            to = to.max(self.0[after - 1].1.clone());
         }
-        self.insert(start, end);
+        self.replace(merged, [(from.into(), to)].into_iter());
     }
 
-    fn insert(&mut self, start: Key, end: Key) {
-        if self.0.len() >= GAPS_MAX {
-            self.0.clear();
+    fn replace(&mut self, old: Range<usize>, new: impl Iterator<Item = (HeadedKey, Key)>) {
+        let gaps = Arc::make_mut(&mut self.0);
+        let first = old.start;
+        gaps.splice(old, new);
+        if gaps.len() > GAPS_MAX {
+            *gaps = vec![gaps.swap_remove(first)];
         }
-        self.0.insert(start, end);
     }
 
     /// Adds the gaps that scans of the current state have found.
@@ -157,7 +158,7 @@ mod tests {
     fn ranges(gaps: &Gaps) -> Vec<(&[u8], &[u8])> {
         gaps.0
             .iter()
-            .map(|(from, to)| (&from[..], &to[..]))
+            .map(|(from, to)| (&from.bytes[..], &to[..]))
             .collect()
     }
 
@@ -222,6 +223,18 @@ mod tests {
             gaps.add(from.into(), format!("{number:08}b").into());
             assert!((1..=GAPS_MAX).contains(&gaps.0.len()));
         }
+    }
+
+    #[test]
+    fn a_gap_that_grows_at_the_limit_drops_no_other() {
+        let mut gaps = Gaps::default();
+        for number in 0..GAPS_MAX {
+            let [from, to] = ["a", "b"].map(|end| Key::from(format!("{number:08}{end}")));
+            gaps.add(from, to);
+        }
+        gaps.delete(&key("00000007b"));
+        assert_eq!(gaps.0.len(), GAPS_MAX);
+        assert!(gaps.end_of(b"00000007b").is_some());
     }
 
     #[test]

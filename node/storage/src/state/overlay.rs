@@ -3,6 +3,7 @@
 
 use super::fault::{StateError, StateFault};
 use super::gaps::{Gaps, Learned};
+use super::headed_key::{HeadedKey, Sought};
 use super::record::{Key, MAX_KEY_BYTES, Record};
 use super::stored::Stored;
 use super::table::Reading;
@@ -15,10 +16,10 @@ use std::path::Path;
 use std::sync::Arc;
 
 /// Records by key. `None` stands for a deleted record.
-pub(crate) type Overlay<R> = OrdMap<Key, Option<Arc<R>>>;
+pub(crate) type Overlay<R> = OrdMap<HeadedKey, Option<Arc<R>>>;
 
 /// All records whose keys are in [`Record::resident_keys`].
-pub(crate) type Residents<R> = OrdMap<Key, Arc<R>>;
+pub(crate) type Residents<R> = OrdMap<HeadedKey, Arc<R>>;
 
 /// Approximate memory of an overlay's entry, in addition to its key and record.
 const ENTRY_BYTES: usize = 96;
@@ -96,16 +97,16 @@ impl<R: Record> Current<R> {
                 None => self.gaps.delete(&key),
             }
             assert!(key.len() <= MAX_KEY_BYTES, "a key has a limit");
-            self.active_bytes += entry_bytes(&key, value.as_deref());
+            let key_bytes = key.len();
+            self.active_bytes += entry_bytes(key_bytes, value.as_deref());
             if is_resident::<R>(&key) {
                 match &value {
-                    Some(record) => self.residents.insert(key.clone(), record.clone()),
-                    None => self.residents.remove(&key),
+                    Some(record) => self.residents.insert(key.clone().into(), record.clone()),
+                    None => self.residents.remove(&Sought::new(&key)),
                 };
             }
-            let key_copy = key.clone();
-            if let Some(old) = self.active.insert(key, value) {
-                self.active_bytes -= entry_bytes(&key_copy, old.as_deref());
+            if let Some(old) = self.active.insert(key.into(), value) {
+                self.active_bytes -= entry_bytes(key_bytes, old.as_deref());
             }
         }
         self.applied = Some(applied);
@@ -171,13 +172,13 @@ fn read_residents<R: Record>(stored: &Stored, dir: &Path) -> Result<Residents<R>
         if let Some(value) = cursor.read_value()? {
             let damaged = |fault: StateFault| StateError::damaged(dir, fault.to_string());
             let record = decode(key, &value).map_err(damaged)?;
-            residents.insert(Key::copy_from_slice(key), record);
+            residents.insert(Key::copy_from_slice(key).into(), record);
         }
         stored.advance(&mut records)?;
     }
     Ok(residents)
 }
 
-fn entry_bytes<R: Record>(key: &Key, value: Option<&R>) -> usize {
-    ENTRY_BYTES + key.len() + value.map_or(0, Record::weight)
+fn entry_bytes<R: Record>(key_bytes: usize, value: Option<&R>) -> usize {
+    ENTRY_BYTES + key_bytes + value.map_or(0, Record::weight)
 }

@@ -3,6 +3,7 @@
 use super::fault::{StateError, StateFault};
 use super::fronts::Fronts;
 use super::gaps::{Gaps, Learned};
+use super::headed_key::Sought;
 use super::overlay::{Current, Frozen, Overlay, Residents, decode, is_resident};
 use super::record::{Key, Record, key_after};
 use super::stored::Stored;
@@ -96,9 +97,9 @@ impl<R: Record> View<R> {
     /// [`StateFault`] when storage is broken.
     pub fn get(&self, key: &[u8]) -> Result<Option<Arc<R>>, StateFault> {
         if is_resident::<R>(key) {
-            return Ok(self.residents.get(key).cloned());
+            return Ok(self.residents.get(&Sought::new(key)).cloned());
         }
-        if let Some(value) = self.overlays().find_map(|overlay| overlay.get(key)) {
+        if let Some(value) = self.newest_change(key) {
             return Ok(value.clone());
         }
         let value = self.stored.get(key).map_err(|error| self.report(error))?;
@@ -156,6 +157,17 @@ impl<R: Record> View<R> {
         let known_end = self.gaps.end_of(&scan.from);
         let mut next = Some(known_end.map_or(&scan.from[..], |end| end).to_vec());
         let mut dead = 0;
+        // The first record of a queue ends a gap, and is mostly new. Then no file has to be read.
+        if let Some(first) = known_end.filter(|end| limit == 1 && scan.ends_after(end))
+            && let Some(Some(record)) = self.newest_change(first)
+        {
+            found.keys.push(first.clone());
+            found
+                .values
+                .iter_mut()
+                .for_each(|all| all.push(record.clone()));
+            return Ok(found);
+        }
         while let Some(from) = next {
             let to = scan.to.clone();
             let walked = self.walk(Scan { from, to, ..scan }, &mut found)?;
@@ -249,6 +261,12 @@ impl<R: Record> View<R> {
         Ok(newest.map_or(is_live, Option::is_some))
     }
 
+    /// Returns the newest change of a key in the overlays.
+    fn newest_change(&self, key: &[u8]) -> Option<&Option<Arc<R>>> {
+        let key = Sought::new(key);
+        self.overlays().find_map(|overlay| overlay.get(&key))
+    }
+
     /// Returns the overlays, newest first.
     fn overlays(&self) -> impl Iterator<Item = &Overlay<R>> {
         std::iter::once(&self.active).chain(self.frozen.iter().map(|frozen| &frozen.records))
@@ -271,8 +289,11 @@ struct WalkResult {
 type OverlayIter<'a, R> = Box<dyn Iterator<Item = (&'a Key, &'a Option<Arc<R>>)> + 'a>;
 
 fn overlay_iter<'a, R>(overlay: &'a Overlay<R>, scan: &Scan) -> OverlayIter<'a, R> {
-    let to = scan.to.as_deref().map_or(Bound::Unbounded, Bound::Excluded);
-    let range = overlay.range::<_, [u8]>((Bound::Included(&scan.from[..]), to));
+    let from = Bound::Included(Sought::new(&scan.from));
+    let to = scan.to.as_deref().map(Sought::new);
+    let to = to.map_or(Bound::Unbounded, Bound::Excluded);
+    let range = overlay.range::<_, Sought<'_>>((from, to));
+    let range = range.map(|(key, value)| (&key.bytes, value));
     if scan.reverse {
         Box::new(range.rev())
     } else {

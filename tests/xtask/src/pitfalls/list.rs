@@ -41,9 +41,9 @@ pub(super) const LIST: &[Pitfall] = &[
         number: 1,
         line: "openraft is told that entries are durable by the log's callback",
         file: "node/raft/src/log_store.rs",
-        from: "        self.log.append(part, Box::new(done));\n        Ok(())",
+        from: "        self.log.append(part, Box::new(done));",
         to: "        self.log.append(part, Box::new(|_| ()));\n        \
-             done(Ok::<(), io::Error>(()));\n        Ok(())",
+             done(Ok::<(), io::Error>(()));",
         package: RAFT,
         target: RAFT_TESTS,
         test: "log_store::entries_that_are_called_durable_survive_a_power_cut",
@@ -177,10 +177,10 @@ pub(super) const LIST: &[Pitfall] = &[
         number: 10,
         line: "append does not wait for the disk",
         file: "node/raft/src/log_store.rs",
-        from: "        self.log.append(part, Box::new(done));\n        Ok(())",
+        from: "        self.log.append(part, Box::new(done));",
         to: "        let (told, synced) = oneshot::channel();\n        \
              self.log.append(part, Box::new(move |result| { done(result); drop(told.send(())); }));\n        \
-             synced.await.map_err(io::Error::other)",
+             synced.await.map_err(io::Error::other)?;",
         package: RAFT,
         target: RAFT_TESTS,
         test: "slow::nobody_is_elected_while_the_leaders_disk_is_slow",

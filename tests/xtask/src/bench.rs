@@ -3,22 +3,30 @@
 mod against;
 mod choice;
 mod cluster;
+mod costs;
 mod endurance;
 mod failover;
+mod flame;
 mod growth;
+mod idle;
 mod lists;
 mod page;
+mod pairs;
+mod plot;
 mod sampled;
 mod schedules;
 mod sdk;
 mod start_dev;
 mod strace;
+mod targets;
+mod temporal;
 
 pub(crate) use choice::{BenchArgs, run};
 pub(crate) use cluster::Cluster;
 
-use crate::{document, say};
+use crate::{document, say, target_dir};
 use serde_json::Value;
+use std::path::Path;
 
 /// The document with the figures.
 const DOCUMENT: &str = "docs/performance.md";
@@ -26,6 +34,8 @@ const CIRCUMSTANCES: &str = "\
 Three nodes of `steadfast dev`, default configuration, every write synced to disk, \
 assertions and digest on.
 Times are in ms. CPU, mutations, writes and syncs are per workflow, or per signal.";
+/// A third of each load still makes the nodes write and merge files.
+const TRAINING_DIVISOR: u32 = 3;
 
 /// One row of the table.
 struct Row {
@@ -118,6 +128,21 @@ const SIGNALS: Row = Row {
     args: &[],
     count: 5_000,
 };
+
+/// Runs the loads of the table on clusters of a program, without and with TLS. Returns when all
+/// their processes have ended, and so have written their counts.
+pub(crate) fn train(program: &Path) -> Result<(), String> {
+    for start in [Cluster::of, Cluster::secured] {
+        let cluster = start(program.to_owned(), target_dir().join("bench-data"))?;
+        for row in ROWS {
+            say(&format!("{} ...", row.name));
+            let count = (row.count / TRAINING_DIVISOR).to_string();
+            cluster.measure(row.to, &[row.args, &["--workflows", &count]].concat())?;
+        }
+        cluster.measure(SIGNALS.to, &["--signals", &SIGNALS.count.to_string()])?;
+    }
+    Ok(())
+}
 
 /// Builds, measures, and writes the table.
 fn run_rows(quick: bool) -> Result<(), String> {

@@ -4,6 +4,7 @@
 pub(crate) mod check;
 mod debian;
 mod notices;
+mod pgo;
 #[cfg(test)]
 mod tests;
 
@@ -29,8 +30,12 @@ const COPIED: [(&str, &str); 3] = [
 const NOTICES: &str = "THIRD-PARTY-LICENSES";
 
 /// Builds and packs the program below `packages` in the build directory.
-pub(crate) fn run() -> Result<(), String> {
-    let program = build()?;
+pub(crate) fn run(is_guided: bool) -> Result<(), String> {
+    let program = if is_guided {
+        pgo::build()?
+    } else {
+        build(None)?
+    };
     let bytes = fs::metadata(&program).map_err(failed(&program))?.len();
     if bytes > BYTES_MAX {
         return Err(format!(
@@ -73,16 +78,17 @@ fn failed(path: &Path) -> impl Fn(std::io::Error) -> String {
     move |error| format!("{}: {error}", path.display())
 }
 
-/// Builds a program that needs no library of the machine, and returns its path.
-fn build() -> Result<std::path::PathBuf, String> {
+/// Builds a program that needs no library of the machine, and returns its path. `flag` goes to rustc.
+fn build(flag: Option<String>) -> Result<std::path::PathBuf, String> {
     let host = run_in(&root(), "rustc", &["--print", "host-tuple"])?;
     let host = host.trim();
+    let flags: Vec<String> = static_flags().into_iter().chain(flag).collect();
     let mut command = Command::new("cargo");
     command
         .args(["build", "--profile", "dist", "--locked", "-p", "steadfast"])
         // With `--target`, macros and build scripts are built without these flags.
         .args(["--target", host])
-        .env("CARGO_ENCODED_RUSTFLAGS", static_flags().join("\x1f"))
+        .env("CARGO_ENCODED_RUSTFLAGS", flags.join("\x1f"))
         .current_dir(root());
     run_build(command)?;
     Ok(target_dir().join(host).join("dist/steadfast"))

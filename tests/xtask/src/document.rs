@@ -50,13 +50,22 @@ fn build(program: &Path, version: &str) -> String {
     format!("Steadfast {number}, {profile}. <!-- {version} -->")
 }
 
+/// Returns the first line that a program prints.
+fn first_line(program: &str, args: &[&str]) -> String {
+    let text = run_in(&root(), program, args).unwrap_or_default();
+    text.lines().next().unwrap_or("unknown").trim().to_string()
+}
+
+/// Describes a program in one line.
+pub(crate) fn describe(program: &Path) -> String {
+    build(
+        program,
+        &first_line(&program.to_string_lossy(), &["--version"]),
+    )
+}
+
 /// Describes the measured program, the machine and the file system, with a line for each.
 pub(crate) fn setting(program: &Path) -> String {
-    let first = |program: &str, args: &[&str]| {
-        let text = run_in(&root(), program, args).unwrap_or_default();
-        text.lines().next().unwrap_or("unknown").trim().to_string()
-    };
-    let version = first(&program.to_string_lossy(), &["--version"]);
     let cpu_info = std::fs::read_to_string("/proc/cpuinfo").unwrap_or_default();
     let model = cpu_info
         .lines()
@@ -67,17 +76,17 @@ pub(crate) fn setting(program: &Path) -> String {
     let target = target.to_string_lossy();
     let mut text = String::new();
     // Writing to a string cannot fail.
-    writeln!(text, "{}", build(program, &version)).ok();
+    writeln!(text, "{}", describe(program)).ok();
     writeln!(
         text,
         "Machine: {model}, {cores} cores, Linux {}; the driver runs on it too.",
-        first("uname", &["-r"])
+        first_line("uname", &["-r"])
     )
     .ok();
     write!(
         text,
         "File system: {}.",
-        first("findmnt", &["-n", "-o", "FSTYPE", "-T", &target])
+        first_line("findmnt", &["-n", "-o", "FSTYPE", "-T", &target])
     )
     .ok();
     text

@@ -3,12 +3,12 @@
 use crate::bench::Cluster;
 use crate::jepsen::SKIPPED;
 use crate::program::cargo;
+use crate::temporal::DevServer;
 use crate::{root, say, sdks, target_dir};
-use std::fs::{self, File};
+use std::fs;
 use std::io;
 use std::path::{Path, PathBuf};
 use std::process::{Command, ExitCode};
-use steadfast_test_nodes::{Process, free_ports, write_into};
 
 const USUAL_SEEDS: &str = "1..100";
 
@@ -70,7 +70,7 @@ pub(crate) fn run(args: &LockstepArgs) -> Result<ExitCode, String> {
     if given.is_none() && !args.no_build {
         cargo("build --quiet --locked -p steadfast")?;
     }
-    let (_server, left) =
+    let left =
         start_temporal(&temporal).map_err(|error| format!("the Temporal server: {error}"))?;
     let settings = settings("both.conf").map_err(|error| format!("both.conf: {error}"))?;
     let mut options = vec!["--nodes", "1"];
@@ -81,7 +81,7 @@ pub(crate) fn run(args: &LockstepArgs) -> Result<ExitCode, String> {
         &options,
     )?;
     let mut tester = tester(args);
-    tester.args(["--left", &left, "--right", &node.addresses()]);
+    tester.args(["--left", &left.address, "--right", &node.addresses()]);
     match tester.status() {
         Ok(status) if status.success() => Ok(ExitCode::SUCCESS),
         Ok(_) => Ok(ExitCode::FAILURE),
@@ -97,22 +97,9 @@ fn settings(file: &str) -> io::Result<Vec<String>> {
     Ok(text.lines().filter(is_setting).map(option).collect())
 }
 
-/// Starts the server and returns its address. The tester waits until it serves.
-fn start_temporal(program: &Path) -> io::Result<(Process, String)> {
-    let port = free_ports(1)?[0].to_string();
-    let mut command = Command::new(program);
-    command
-        .args(["server", "start-dev", "--headless", "--log-level", "error"])
-        .args(["--ip", "127.0.0.1", "--port", &port])
-        .args(settings("both.conf")?)
-        .args(settings("temporal.conf")?)
-        // Go's collector then takes less CPU time.
-        .envs([("GOGC", "400"), ("GOMEMLIMIT", "2GiB")]);
-    let logs = target_dir().join("xtask");
-    fs::create_dir_all(&logs)?;
-    let log = File::create(logs.join("lockstep_temporal.txt"))?;
-    let server = Process::spawn("temporal", write_into(&mut command, log)?)?;
-    Ok((server, format!("127.0.0.1:{port}")))
+fn start_temporal(program: &Path) -> io::Result<DevServer> {
+    let options = [settings("both.conf")?, settings("temporal.conf")?].concat();
+    DevServer::start(program, "lockstep", &options)
 }
 
 fn tester(args: &LockstepArgs) -> Command {

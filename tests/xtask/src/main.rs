@@ -99,7 +99,11 @@ enum Command {
     /// Install the program from git, and build a package that uses the SDK by a git URL
     Outside,
     /// Build what people install: a static program, a Debian package, a container file
-    Dist,
+    Dist {
+        /// Optimise the program by a profile of the benchmark's loads; builds it twice
+        #[arg(long)]
+        pgo: bool,
+    },
     /// Install the official SDKs into the build directory
     Sdks,
     /// Run the SDKs' portable programs on a real Temporal server, built from its Go modules
@@ -141,7 +145,7 @@ fn main() -> ExitCode {
         Command::Release(args) => release::run(&args),
         Command::Released => released::run(),
         Command::Outside => outside::run(),
-        Command::Dist => dist::run(),
+        Command::Dist { pgo } => dist::run(pgo),
         Command::Sdks => sdks::install(),
         Command::Temporal => temporal::run(),
         Command::CheckLicences => licences::check(),

@@ -128,6 +128,14 @@ pub(crate) fn run_in(folder: &Path, program: &str, args: &[&str]) -> Result<Stri
     Ok(String::from_utf8_lossy(&output.stdout).into_owned())
 }
 
+/// Fails with the advice if a program is not installed.
+pub(crate) fn require(program: &str, advice: &str) -> Result<(), String> {
+    match Command::new(program).arg("--version").output() {
+        Ok(_) => Ok(()),
+        Err(error) => Err(format!("cannot run {program}: {error}; {advice}")),
+    }
+}
+
 /// Runs a build.
 pub(crate) fn run_build(mut command: Command) -> Result<(), String> {
     if command.status().is_ok_and(|status| status.success()) {

@@ -1,6 +1,10 @@
 //! `cargo xtask temporal`: runs the portable programs and the client's schedules on a real Temporal
 //! server. This proves that the Rust SDK needs nothing that only Steadfast has.
 
+mod dev_server;
+
+pub(crate) use dev_server::DevServer;
+
 use crate::program::run_build;
 use crate::{root, say, sdks};
 use std::io::{BufRead, BufReader};

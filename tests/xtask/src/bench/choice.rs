@@ -1,6 +1,9 @@
 //! The options of `cargo xtask bench`, which choose one measurement.
 
-use super::{against, endurance, failover, growth, lists, page, schedules, sdk, start_dev, strace};
+use super::{
+    against, costs, endurance, failover, flame, growth, lists, page, schedules, sdk, start_dev,
+    strace, targets, temporal,
+};
 use std::path::PathBuf;
 
 #[derive(Debug, clap::Args)]
@@ -9,32 +12,48 @@ pub(crate) struct BenchArgs {
     #[arg(long)]
     quick: bool,
     /// Only count syncs with strace, and compare them with the metric
-    #[arg(long, conflicts_with = "quick")]
+    #[arg(long, group = "measurement", conflicts_with = "quick")]
     strace: bool,
     /// Only run very many workflows; memory must stay flat, and a node may write at most three
     /// records to sled per workflow
-    #[arg(long, conflicts_with_all = ["quick", "strace"])]
+    #[arg(long, group = "measurement", conflicts_with = "quick")]
     endurance: bool,
     /// Only kill the leader under load, and measure the time to the next write
-    #[arg(long, conflicts_with_all = ["quick", "strace", "endurance"])]
+    #[arg(long, group = "measurement", conflicts_with = "quick")]
     failover: bool,
     /// Only create very many schedules, and measure how fast a thousand of them act at once
-    #[arg(long, conflicts_with_all = ["quick", "strace", "endurance", "failover"])]
+    #[arg(long, group = "measurement", conflicts_with = "quick")]
     schedules: bool,
     /// Only run three million workflows, and measure lists and CPU beside them
-    #[arg(long, group = "filled", conflicts_with_all = ["quick", "strace", "endurance", "failover", "schedules"])]
+    #[arg(long, groups = ["measurement", "filled"], conflicts_with = "quick")]
     lists: bool,
     /// Only run a million workflows and a very long one, and measure the views of the web page
-    #[arg(long, group = "filled", conflicts_with_all = ["quick", "strace", "endurance", "failover", "schedules"])]
+    #[arg(long, groups = ["measurement", "filled"], conflicts_with = "quick")]
     page: bool,
     /// Only compare the Rust SDK's worker with the official Python SDK's
-    #[arg(long, conflicts_with_all = ["quick", "strace", "endurance", "failover"])]
+    #[arg(long, group = "measurement", conflicts_with = "quick")]
     sdk: bool,
     /// Only compare the speed with that of another program, such as the one of the last release
-    #[arg(long, value_name = "PROGRAM", conflicts_with_all = ["quick", "strace", "endurance", "failover", "sdk"])]
+    #[arg(long, value_name = "PROGRAM", group = "measurement")]
     against: Option<PathBuf>,
+    /// With --against: compare the loads that have targets and the idle nodes, and write the tables
+    #[arg(long, requires = "against")]
+    targets: bool,
+    /// Only compare three nodes with Temporal's development server, and draw the plot
+    #[arg(long, group = "measurement")]
+    temporal: bool,
+    /// Only record three nodes under load, and write target/flame.svg; needs perf and inferno
+    #[arg(long, group = "measurement", conflicts_with = "quick")]
+    flame: bool,
+    /// Number of workflows in flight for --flame
+    #[arg(long, value_name = "N", default_value_t = 64, requires = "flame",
+          value_parser = clap::value_parser!(u32).range(1..=10_000))]
+    in_flight: u32,
+    /// Only count the instructions and allocations of common calls; needs valgrind
+    #[arg(long, exclusive = true)]
+    costs: bool,
     /// Only compare a cluster with TLS and API keys with one without
-    #[arg(long, conflicts_with_all = ["quick", "strace", "endurance", "failover", "sdk", "against"])]
+    #[arg(long, group = "measurement", conflicts_with = "quick")]
     security: bool,
     /// Only measure the time to the first workflow of `server start-dev`, beside Temporal's
     #[arg(long, exclusive = true)]
@@ -51,7 +70,7 @@ pub(crate) struct BenchArgs {
     #[arg(long, default_value_t = 100, requires = "failover")]
     kills: u32,
     /// Number of workflows for --strace (2,000), --endurance (500,000), --growth (20,000),
-    /// --lists (3,000,000) or --page (1,000,000)
+    /// --lists (3,000,000), --page (1,000,000) or --flame (8,000)
     #[arg(long)]
     workflows: Option<u64>,
 }
@@ -70,6 +89,11 @@ pub(crate) fn run(args: &BenchArgs) -> Result<(), String> {
         _ if args.start_dev => start_dev::run(),
         _ if args.sdk => sdk::run(),
         _ if args.security => against::security(),
+        _ if args.temporal => temporal::run(args.quick),
+        _ if args.flame => flame::run(args.in_flight, workflows(8_000)),
+        _ if args.costs => costs::run(),
+        Some(other) if args.targets => targets::run(other, args.quick),
+        Some(_) if args.quick => Err("--against takes --quick only with --targets".into()),
         Some(other) => against::run(other),
         None => super::run_rows(args.quick),
     }

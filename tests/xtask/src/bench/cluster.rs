@@ -13,19 +13,31 @@ const START_LIMIT: Duration = Duration::from_secs(90);
 /// `steadfast dev` itself kills its nodes after ten seconds.
 const STOP_LIMIT: Duration = Duration::from_secs(20);
 
+/// The program that `STEADFAST_BIN` names.
+pub(super) fn given_program() -> Option<PathBuf> {
+    std::env::var_os("STEADFAST_BIN").map(PathBuf::from)
+}
+
 /// The program that is measured: `STEADFAST_BIN`, or the build for packages.
 pub(super) fn program() -> PathBuf {
-    let given = std::env::var_os("STEADFAST_BIN").map(PathBuf::from);
-    given.unwrap_or_else(|| target_dir().join("dist/steadfast"))
+    given_program().unwrap_or_else(|| target_dir().join("dist/steadfast"))
 }
 
 /// Builds the program that is measured, unless one is given.
 pub(super) fn build() -> Result<(), String> {
-    if std::env::var_os("STEADFAST_BIN").is_some() {
+    if given_program().is_some() {
         return Ok(());
     }
     say("building the profile `dist`, which takes long ...");
     cargo("build --profile dist --locked -p steadfast")
+}
+
+/// Runs a command, and returns the JSON that it prints.
+pub(super) fn json_output(command: &mut Command) -> Result<Value, String> {
+    let output = command.stderr(Stdio::inherit()).output();
+    let output = output.map_err(|error| format!("{command:?}: {error}"))?;
+    let text = String::from_utf8_lossy(&output.stdout);
+    serde_json::from_str(text.trim()).map_err(|error| format!("{command:?}: {error}: {text}"))
 }
 
 /// A running node.
@@ -107,8 +119,8 @@ impl Cluster {
     }
 
     /// Starts a cluster with TLS and access control. Its commands use a key of the replicated state.
-    pub(super) fn secured(dir: PathBuf) -> Result<Cluster, String> {
-        let mut cluster = Self::with_options(program(), dir.clone(), &["--access-control"])?;
+    pub(super) fn secured(program: PathBuf, dir: PathBuf) -> Result<Cluster, String> {
+        let mut cluster = Self::with_options(program, dir.clone(), &["--access-control"])?;
         let file = |option: &str, name: &str| format!("{option}={}", dir.join(name).display());
         let ca = file("--tls-ca-path", "certs/ca.pem");
         cluster.client_options = vec![ca.clone(), file("--api-key-file", "certs/admin-key")];
@@ -149,15 +161,8 @@ impl Cluster {
 
     /// Runs a command of the program, and returns the JSON that it prints.
     pub(super) fn output(&self, args: &[&str]) -> Result<Value, String> {
-        let output = Command::new(&self.program)
-            .args(args)
-            .args(&self.client_options)
-            .stderr(Stdio::inherit())
-            .output()
-            .map_err(|error| error.to_string())?;
-        let text = String::from_utf8_lossy(&output.stdout);
-        serde_json::from_str(text.trim())
-            .map_err(|error| format!("steadfast {}: {error}: {text}", args.join(" ")))
+        let mut command = Command::new(&self.program);
+        json_output(command.args(args).args(&self.client_options))
     }
 
     /// `HOST:PORT` of a node, or of the proxy.

@@ -40,8 +40,12 @@ const DOCUMENTED: [(&[u64], &str, u64, &str); 2] = [
 #[derive(Debug, clap::Args)]
 pub(crate) struct GrowthArgs {
     /// Only fill a cluster with closed workflows, and measure restart, memory, disk and writes
-    #[arg(id = "growth", long = "growth", conflicts_with_all =
-          ["quick", "strace", "endurance", "failover", "schedules", "lists", "sdk", "against"])]
+    #[arg(
+        id = "growth",
+        long = "growth",
+        group = "measurement",
+        conflicts_with = "quick"
+    )]
     pub(crate) is_chosen: bool,
     /// MiB of inputs at which --growth measures, in ascending order
     #[arg(long, value_name = "MIB", value_delimiter = ',', default_value = "200,2000",

@@ -44,12 +44,11 @@ impl Starts {
 
 pub(crate) fn run() -> Result<(), String> {
     cluster::build()?;
-    let temporal = target_dir().join("sdk/temporal/bin/temporal");
-    if !temporal.exists() {
+    if !target_dir().join("sdk/python/bin/python").exists() {
         sdks::install()?;
     }
-    let version = run_in(&root(), &temporal.to_string_lossy(), &["--version"])
-        .map_err(|why| format!("{why}; Temporal's command line comes with micromamba"))?;
+    let temporal = sdks::temporal_command()?;
+    let version = run_in(&root(), &temporal.to_string_lossy(), &["--version"])?;
     let load_before = document::load_average();
     let (mut ours, mut theirs) = (Starts::default(), Starts::default());
     for _ in 0..TURNS {

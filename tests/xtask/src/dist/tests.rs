@@ -71,7 +71,8 @@ fn each_package_that_handles_requests_is_optimised() {
     let manifest = include_str!("../../../../Cargo.toml");
     let dist = section(manifest, "[profile.dist.package]");
     let mut slow = section(manifest, "[profile.release.package]");
-    slow.retain(|line| !dist.contains(&line.replace("= 0", "= 3").as_str()));
+    let optimised = |line: &str| line.replace("= 0", "= 3").replace("= 1", "= 3");
+    slow.retain(|line| !dist.contains(&optimised(line).as_str()));
     let slow: Vec<_> = slow
         .iter()
         .filter_map(|line| line.split(' ').next())

@@ -35,7 +35,7 @@ pub struct Ended {
     pub status: Result<ExitStatus, Error>,
     /// How long the program took to end.
     pub took: Duration,
-    /// All output of the program.
+    /// All output of the program, and its complaints once more. CI shows only the end of an output.
     pub lines: String,
     /// The lines in which the program reports its work: one line in all if it found no error.
     pub done: Vec<String>,
@@ -72,10 +72,11 @@ impl Everything {
         let took = began.elapsed();
         // The thread that collects the output may be a moment late.
         tokio::time::sleep(Duration::from_millis(200)).await;
+        let lines = [self.program.lines(), self.program.lines_with("WRONG")];
         Ok(Ended {
             status,
             took,
-            lines: self.program.lines().join("\n"),
+            lines: lines.concat().join("\n"),
             done: self.program.lines_with("DONE"),
         })
     }

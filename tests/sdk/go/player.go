@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strings"
 	"time"
 
 	enums "go.temporal.io/api/enums/v1"
@@ -39,6 +40,13 @@ func unavailable(err error) bool {
 	var update *client.WorkflowUpdateServiceTimeoutOrCanceledError
 	return errors.As(err, &away) || errors.As(err, &late) || errors.As(err, &update) ||
 		errors.Is(err, context.DeadlineExceeded)
+}
+
+// aborted says that an update's workflow task failed. That happens, also on Temporal, if the task
+// closes its run while a new event waits. The SDK does not repeat such an update.
+func aborted(err error) bool {
+	var notReady *serviceerror.WorkflowNotReady
+	return errors.As(err, &notReady) && strings.HasSuffix(notReady.Message, "unexpected workflow task failure.")
 }
 
 // acknowledged says that a call was; an error that is no lost call is wrong.
@@ -96,13 +104,18 @@ func (p *player) signal(ctx context.Context, turn int) {
 func (p *player) doubled(ctx context.Context, id string, number int) (int, error) {
 	ctx, cancel := context.WithTimeout(ctx, callLimit)
 	defer cancel()
-	handle, err := p.client.UpdateWorkflow(ctx, client.UpdateWorkflowOptions{
+	options := client.UpdateWorkflowOptions{
 		WorkflowID:   p.name,
 		UpdateID:     id,
 		UpdateName:   "double",
 		Args:         []any{id, number},
 		WaitForStage: client.WorkflowUpdateStageCompleted,
-	})
+	}
+	handle, err := p.client.UpdateWorkflow(ctx, options)
+	for aborted(err) {
+		p.count("aborted update", 1)
+		handle, err = p.client.UpdateWorkflow(ctx, options)
+	}
 	if err != nil {
 		return 0, err
 	}

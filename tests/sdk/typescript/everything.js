@@ -125,10 +125,23 @@ class Player {
     await this.query();
   }
 
+  /** Repeats an update whose task failed because it closed its run while a new event waited. */
+  async doubled(id, number) {
+    for (;;) {
+      try {
+        return await this.handle.executeUpdate('double', { updateId: id, args: [id, number] });
+      } catch (error) {
+        const isNotReady = error.cause?.code === NOT_READY_CODE;
+        if (!isNotReady || !error.cause.details.endsWith('unexpected workflow task failure.')) throw error;
+        count('aborted update');
+      }
+    }
+  }
+
   async update(turn) {
     const id = `update-${turn}`;
     const acknowledged = await this.call('update', async () => {
-      const double = await this.handle.executeUpdate('double', { updateId: id, args: [id, turn] });
+      const double = await this.doubled(id, turn);
       if (double !== 2 * turn) complain(`${this.name}: the double of ${turn} is not ${double}`);
     });
     this.updates.set(id, acknowledged);
@@ -138,7 +151,7 @@ class Player {
     const id = `rejected-${turn}`;
     await this.call('rejected update', async () => {
       try {
-        await this.handle.executeUpdate('double', { updateId: id, args: [id, -1] });
+        await this.doubled(id, -1);
       } catch (error) {
         if (error instanceof WorkflowUpdateFailedError && error.cause?.type === 'Negative') return;
         throw error;

@@ -61,18 +61,19 @@ pub enum QueryError {
 }
 
 /// Sends a query to a worker, and waits for the answer until `deadline`. The caller must have
-/// checked that the run can be queried.
+/// read the run linearizably, and checked that it can be queried.
 pub(crate) async fn query(
     shard: &Shard,
-    run: RunRef,
+    run: &StoredRun,
     query: WorkflowQuery,
     deadline: Instant,
 ) -> Result<QueryAnswer, QueryError> {
     let left = deadline.saturating_duration_since(Instant::now());
     let until = deadline - DEADLINE_MARGIN.min(left / 2);
     let buffered_max = buffered_max(&shard.view());
+    let event_id = first_informed_start(run);
     let mut pending = shard
-        .as_leader(|office| office.queries.0.register(run, query))
+        .as_leader(|office| office.queries.0.register(run.run.clone(), query, event_id))
         .ok_or(Unavailable::NotLeader)??;
     loop {
         let run = read_run(shard, pending.ticket.run())?;
@@ -150,6 +151,15 @@ impl Queries {
     /// Returns the number of waiting queries.
     pub(crate) fn count(&self) -> usize {
         self.0.count()
+    }
+}
+
+/// Returns the lowest id of a started event whose task knows all events of the run. A started task
+/// lacks the buffered events, and may still reach a worker: after its poll left, or after a lost reply.
+fn first_informed_start(run: &StoredRun) -> i64 {
+    match &run.workflow_task {
+        Some(task) if run.buffered_count > 0 => task.started_event_id + 1,
+        Some(_) | None => run.next_event_id - 1,
     }
 }
 

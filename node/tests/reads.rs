@@ -252,3 +252,44 @@ async fn only_the_close_event_of_a_named_run_is_read_without_a_majority() {
     }
     node.stop().await;
 }
+
+#[tokio::test]
+async fn a_repeated_task_carries_no_query_that_came_after_a_newer_signal() {
+    let dir = tempfile::tempdir().unwrap();
+    let (node, mut client) = start(dir.path(), None).await;
+    let mut poll = tonic::Request::new(request!(PollWorkflowTaskQueueRequest));
+    poll.get_mut().task_queue.get_or_insert_default().name = "q".into();
+    poll.set_timeout(PATIENCE);
+    let first = client.poll_workflow_task_queue(poll).await.unwrap();
+    let first = first.into_inner();
+    let mut worker = client.clone();
+    let mut complete = async |task: &wire::PollWorkflowTaskQueueResponse| {
+        let mut done = request!(RespondWorkflowTaskCompletedRequest);
+        done.task_token = task.task_token.clone();
+        done.force_create_new_workflow_task = true;
+        done.return_new_workflow_task = true;
+        let answer = worker.respond_workflow_task_completed(done).await.unwrap();
+        answer.into_inner().workflow_task.unwrap()
+    };
+    let lost = complete(&first).await;
+
+    let mut signal = request!(SignalWorkflowExecutionRequest, signal_name: "s".into());
+    signal.workflow_execution = first.workflow_execution.clone();
+    client.signal_workflow_execution(signal).await.unwrap();
+    let mut query = request!(QueryWorkflowRequest, execution: first.workflow_execution.clone());
+    query.query.get_or_insert_default().query_type = "state".into();
+    // A run buffers one query, so the refusal of one shows that the other waits.
+    let mut queries = tokio::task::JoinSet::new();
+    for (mut client, query) in std::iter::repeat_n((client, query), 2) {
+        queries.spawn(async move { client.query_workflow(query).await.map(drop) });
+    }
+    let refused = queries.join_next().await.unwrap().unwrap().unwrap_err();
+    assert_eq!(refused.code(), Code::ResourceExhausted);
+
+    let repeated = complete(&first).await;
+    assert_eq!(repeated.history, lost.history, "it lacks the signal");
+    assert!(repeated.queries.is_empty());
+    assert_eq!(complete(&repeated).await.queries.len(), 1);
+    queries.shutdown().await;
+    node.stop().await;
+}

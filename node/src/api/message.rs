@@ -60,7 +60,7 @@ pub(crate) async fn query_workflow(
     let query = request.query.unwrap_or_default();
     let deadline = call.query_deadline();
     ready(&run, api.shard.known_time(), deadline)?;
-    let outcome = queries::query(&api.shard, run.run.clone(), query, deadline).await;
+    let outcome = queries::query(&api.shard, &run, query, deadline).await;
     match outcome.map_err(query_error)? {
         QueryAnswer::Answered(query_result) => Ok(wire::QueryWorkflowResponse {
             query_result,

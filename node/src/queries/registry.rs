@@ -58,6 +58,8 @@ pub(super) enum Delivery {
 #[derive(Debug)]
 struct Entry {
     query: WorkflowQuery,
+    /// Tasks that started before this event must not carry the query.
+    event_id: i64,
     place: Delivery,
     answer: oneshot::Sender<QueryAnswer>,
     look: Arc<Notify>,
@@ -108,11 +110,12 @@ impl Registry {
         }
     }
 
-    /// Registers a query, unless too many wait.
+    /// Registers a query, unless too many wait. Only tasks that start at `event_id` or later carry it.
     pub(super) fn register(
         &self,
         run: RunRef,
         query: WorkflowQuery,
+        event_id: i64,
     ) -> Result<PendingQuery, Unavailable> {
         let mut state = self.state.lock();
         if state.runs.len() >= QUERIES_MAX {
@@ -132,6 +135,7 @@ impl Registry {
         let look = Arc::new(Notify::new());
         let entry = Entry {
             query: query.clone(),
+            event_id,
             place: Delivery::Waiting,
             answer,
             look: look.clone(),
@@ -163,6 +167,7 @@ impl Registry {
         for (id, entry) in entries
             .iter_mut()
             .filter(|(_, entry)| matches!(entry.place, Delivery::Buffered | Delivery::Attached(_)))
+            .filter(|(_, entry)| entry.event_id <= token.started_event_id)
         {
             entry.place = Delivery::Attached(token.claim);
             attached.insert(id.clone(), entry.query.clone());
@@ -340,7 +345,9 @@ mod tests {
             claim,
         };
         let registry = Registry::new(1, BYTES_MAX);
-        let mut query = registry.register(run(), WorkflowQuery::default()).unwrap();
+        let mut query = registry
+            .register(run(), WorkflowQuery::default(), 3)
+            .unwrap();
         assert!(query.ticket.buffer(1));
         assert_eq!(registry.attach(&token(1)).len(), 1);
         assert_eq!(registry.attach(&token(2)).len(), 1);
@@ -355,8 +362,8 @@ mod tests {
     #[test]
     fn an_answer_for_the_office_before_is_nobodys() {
         let (before, now) = (Registry::new(1, BYTES_MAX), Registry::new(2, BYTES_MAX));
-        let old = before.register(run(), WorkflowQuery::default()).unwrap();
-        let mut new = now.register(run(), WorkflowQuery::default()).unwrap();
+        let old = before.register(run(), WorkflowQuery::default(), 3).unwrap();
+        let mut new = now.register(run(), WorkflowQuery::default(), 3).unwrap();
         assert!(!now.respond(old.ticket.id(), QueryAnswer::Answered(None)));
         assert!(new.answer.try_recv().is_err());
         assert!(now.respond(new.ticket.id(), QueryAnswer::Answered(None)));
@@ -366,7 +373,9 @@ mod tests {
     #[test]
     fn the_end_of_the_office_ends_its_queries() {
         let registry = Registry::new(1, BYTES_MAX);
-        let mut query = registry.register(run(), WorkflowQuery::default()).unwrap();
+        let mut query = registry
+            .register(run(), WorkflowQuery::default(), 3)
+            .unwrap();
         drop(registry);
         assert_eq!(
             query.answer.try_recv(),
@@ -389,7 +398,7 @@ mod tests {
                 query_args,
                 ..Default::default()
             };
-            let register = || registry.register(run(), query.clone());
+            let register = || registry.register(run(), query.clone(), 3);
             let mut queries: Vec<_> = (0..fit).map(|_| register().unwrap()).collect();
             assert!(register().unwrap_err().to_string().contains(limit));
             queries.pop();

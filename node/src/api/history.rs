@@ -16,8 +16,8 @@ use steadfast_proto::temporal::workflowservice::v1 as wire;
 use tokio::time::Instant;
 use tonic::{Request, Status};
 
-/// A call that waits for a close event learns only after this time that its node has lost the
-/// majority.
+/// A call that waits for a close event confirms its node's leadership after once to twice this time.
+/// All such calls do that at the same beats, so that they share a round of heartbeats.
 const UNCONFIRMED_WAIT: Duration = Duration::from_millis(250);
 /// Clients that get no transient events, because people would take them for stored ones.
 const WITHOUT_TAIL: &[&str] = &["temporal-cli", "temporal-ui"];
@@ -95,7 +95,7 @@ pub(crate) async fn get_workflow_execution_history_reverse(
     })
 }
 
-/// Returns the named run with its view, if the run closes within [`UNCONFIRMED_WAIT`]. A
+/// Returns the named run with its view, if the run closes during [`UNCONFIRMED_WAIT`]. A
 /// close event never changes, so no majority has to confirm that this node still leads.
 async fn closed_soon(
     api: &Api,
@@ -110,7 +110,8 @@ async fn closed_soon(
     let named = find(&api.shard.view(), namespace, target).ok()?;
     let now = Instant::now();
     // Leaves half of a short time-out to the confirmed read.
-    let until = now + UNCONFIRMED_WAIT.min(deadline.saturating_duration_since(now) / 2);
+    let halfway = now + deadline.saturating_duration_since(now) / 2;
+    let until = api.shard.beat_after(UNCONFIRMED_WAIT).min(halfway);
     let view = api.shard.run_closed(&named.run, until).await.ok()?;
     let found = run(&view, &named.run).ok()??;
     found.close.is_some().then_some((found, view))

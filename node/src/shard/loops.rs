@@ -31,6 +31,11 @@ impl Shard {
     pub(crate) fn beat(&self, interval: Duration) -> Sleep {
         self.core.beat(interval)
     }
+
+    /// Returns the first beat that is more than `interval` away.
+    pub(crate) fn beat_after(&self, interval: Duration) -> Instant {
+        next_beat(self.core.started_at, Instant::now() + interval, interval)
+    }
 }
 
 #[cfg(test)]

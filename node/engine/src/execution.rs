@@ -31,8 +31,8 @@ pub(crate) mod workflow_task;
 pub(crate) use outbox::send;
 
 pub use close::Closing;
-pub(crate) use find::namespace_by_number;
 pub use find::namespace_of;
+pub(crate) use find::{find_namespace, namespace_by_number};
 pub(crate) use next_run::Continuation;
 pub use next_run::NextRun;
 pub use open::Opening;

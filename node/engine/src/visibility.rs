@@ -45,10 +45,10 @@ pub(crate) fn put_row(
             if row.closed_at.is_some() {
                 set.delete(keys::posting_key(tag, &open));
             }
-            set.put(keys::posting_key(tag, &current), Record::Posting);
+            set.put_posting(keys::posting_key(tag, &current));
         }
         for tag in closing_tags(&row) {
-            set.put(keys::posting_key(tag, &current), Record::Posting);
+            set.put_posting(keys::posting_key(tag, &current));
         }
     }
     if row.closed_at.is_some() {
@@ -102,7 +102,7 @@ pub(crate) fn change_attributes(
         set.delete(keys::posting_key(*tag, row));
     }
     for tag in after.difference(&before) {
-        set.put(keys::posting_key(*tag, row), Record::Posting);
+        set.put_posting(keys::posting_key(*tag, row));
     }
     Ok(())
 }
@@ -190,7 +190,7 @@ pub(crate) fn continue_index(set: &mut WriteSet<'_>) -> Result<(), Fault> {
             continue;
         };
         for tag in tags(row, &attributes) {
-            set.put(keys::posting_key(tag, key), Record::Posting);
+            set.put_posting(keys::posting_key(tag, key));
         }
         execution_counts::add(set, &Counted::new(key, row, &attributes), 1)?;
     }

@@ -66,7 +66,7 @@ struct Call {
 
 fn mutation(set: &WriteSet<'_>, job: &BatchJob, target: &BatchTarget) -> Result<Mutation, Stop> {
     let call = Call {
-        namespace: namespace_by_number(set, job.run.namespace)?.name,
+        namespace: namespace_by_number(set, job.run.namespace)?.name.clone(),
         execution: WorkflowExecution {
             workflow_id: target.id.clone(),
             run_id: target.run_id.clone(),

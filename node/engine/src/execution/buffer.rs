@@ -48,12 +48,12 @@ impl Execution<'_, '_> {
         if self.run.buffered_count == 0 {
             return Ok(());
         }
-        let buffered = self.buffered()?;
-        let (closing, other): (Vec<_>, Vec<_>) = buffered
-            .into_iter()
-            .partition(|(_, event)| is_activity_or_child_end(event));
+        let mut buffered = self.buffered()?;
+        buffered.sort_by_key(|(_, event)| is_activity_or_child_end(event));
+        // Events are large, so a growing batch would copy much. A workflow task's two follow.
+        self.batch.reserve(buffered.len() + 2);
         let mut started_ids = BTreeMap::new();
-        for (key, event) in other.into_iter().chain(closing) {
+        for (key, event) in buffered {
             self.set.delete(key);
             self.add_flushed(event, &mut started_ids)?;
         }
@@ -131,7 +131,11 @@ impl Execution<'_, '_> {
                 .map_err(|error| Fault::Decode(error.to_string())),
             other => Err(crate::tables::wrong_record(other)),
         };
-        records.into_iter().map(decode).collect()
+        let mut events = Vec::with_capacity(records.len());
+        for record in records {
+            events.push(decode(record)?);
+        }
+        Ok(events)
     }
 
     fn add_flushed(

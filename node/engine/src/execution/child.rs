@@ -244,7 +244,7 @@ pub(crate) fn event_for_parent(
     closing: &Attributes,
 ) -> Result<Option<Attributes>, Fault> {
     let own = namespace_by_number(set, run.run.namespace)?;
-    let (namespace, namespace_id) = (own.name, own.id);
+    let (namespace, namespace_id) = (own.name.clone(), own.id.clone());
     let workflow_execution = Some(WorkflowExecution {
         workflow_id: run.run.id.clone(),
         run_id: run.run_id.clone(),

@@ -66,7 +66,7 @@ impl Execution<'_, '_> {
 
     /// Returns how long a closed run is kept.
     pub(super) fn retention(&self) -> Result<Span, Fault> {
-        let namespace = self.set.namespace(self.run.run.namespace)?;
+        let namespace = crate::read::namespace::by_number(self.set, self.run.run.namespace)?;
         Ok(namespace.map_or(RETENTION_DEFAULT, |namespace| namespace.retention))
     }
 

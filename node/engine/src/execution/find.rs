@@ -4,37 +4,41 @@ use super::Execution;
 use crate::id::NamespaceNumber;
 use crate::mutation::ExecutionTarget;
 use crate::read;
+use crate::read::namespace::StoredNamespace;
 use crate::reply::{Fault, Refusal, Stop};
-use crate::tables::{Namespace, Record, WriteSet};
+use crate::tables::{Namespace, WriteSet};
 use steadfast_proto::temporal::enums::v1::NamespaceState;
 
 /// Temporal's text for any call that would change a closed run.
 pub(crate) const ALREADY_COMPLETED: &str = "workflow execution already completed";
 
-/// Returns a namespace by name, for calls on its executions.
+/// Returns a copy of a namespace by name, for calls on its executions.
 ///
 /// # Errors
 /// Refused when it is unknown or deleted.
 pub fn namespace_of(set: &WriteSet<'_>, name: &str) -> Result<Namespace, Stop> {
+    Ok(Namespace::clone(&*find_namespace(set, name)?))
+}
+
+/// As [`namespace_of`], without a copy. A namespace may have hundreds of search attributes.
+pub(crate) fn find_namespace(set: &WriteSet<'_>, name: &str) -> Result<StoredNamespace, Stop> {
     let Some(record) = set.namespace_by_name(name)? else {
         return Err(Refusal::NamespaceNotFound(name.to_owned()).into());
     };
-    let Record::Namespace(namespace) = record.as_ref() else {
-        return Err(crate::tables::wrong_record(&record).into());
-    };
+    let namespace = StoredNamespace::new(record)?;
     if namespace.state == i32::from(NamespaceState::Deleted) {
         let (namespace, state) = (name.to_owned(), namespace.state);
         return Err(Refusal::NamespaceInvalidState { namespace, state }.into());
     }
-    Ok(namespace.clone())
+    Ok(namespace)
 }
 
 /// Returns the namespace of an existing run. A missing namespace is a [`Fault`].
 pub(crate) fn namespace_by_number(
     set: &WriteSet<'_>,
     number: NamespaceNumber,
-) -> Result<Namespace, Fault> {
-    set.namespace(number)?
+) -> Result<StoredNamespace, Fault> {
+    read::namespace::by_number(set, number)?
         .ok_or_else(|| Fault::Decode("a run's namespace is gone".to_owned()))
 }
 
@@ -57,7 +61,7 @@ impl<'set, 'tables> Execution<'set, 'tables> {
         set: &'set mut WriteSet<'tables>,
         target: &ExecutionTarget,
     ) -> Result<Self, Stop> {
-        let namespace = namespace_of(set, &target.namespace)?;
+        let namespace = find_namespace(set, &target.namespace)?;
         let (workflow_id, run_id) = (&target.workflow_id, &target.run_id);
         let run = read::resolve(&*set, namespace.number, workflow_id, run_id)??;
         let run = Box::new((*run).clone());

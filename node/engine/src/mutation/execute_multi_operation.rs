@@ -7,7 +7,7 @@ use super::new_run::{NewRun, open_new_run};
 use super::start_workflow_execution::started_reply;
 use super::target;
 use super::update_workflow_execution::{Admission, admit, update_id, update_reply};
-use crate::execution::{Execution, namespace_of};
+use crate::execution::{Execution, find_namespace};
 use crate::id::{QueueKey, RunRef};
 use crate::reply::{Fault, Refusal, Reply, Stop};
 use crate::rules::Rule;
@@ -27,7 +27,7 @@ impl Handler for ExecuteMultiOperation<'_> {
 
     fn apply(&self, set: &mut WriteSet<'_>) -> Result<Reply, Stop> {
         let Self { start, update } = *self;
-        let namespace = namespace_of(set, &start.namespace)?;
+        let namespace = find_namespace(set, &start.namespace)?;
         let existing = super::id_policy::find_current_run(set, &namespace, &start.workflow_id)?;
         let existing = existing.as_deref();
         if let Some(run) = existing.map(|run| run.run.clone())

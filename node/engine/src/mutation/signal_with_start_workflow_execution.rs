@@ -7,7 +7,7 @@ use super::new_run::{NewRun, check_blob, open_new_run};
 use super::signal_workflow_execution::{Signal, add_signal, check_signal};
 use super::start_workflow_execution::started_reply;
 use super::target;
-use crate::execution::{Execution, namespace_of};
+use crate::execution::{Execution, find_namespace};
 use crate::id::{QueueKey, RunRef};
 use crate::reply::{Fault, Refusal, Reply, Stop};
 use crate::rules::Rule;
@@ -28,7 +28,7 @@ impl Handler for SignalWithStartWorkflowExecution<'_> {
 
     fn apply(&self, set: &mut WriteSet<'_>) -> Result<Reply, Stop> {
         let Self(request) = *self;
-        let namespace = namespace_of(set, &request.namespace)?;
+        let namespace = find_namespace(set, &request.namespace)?;
         check_blob(
             set.limits_in(&namespace.name),
             request

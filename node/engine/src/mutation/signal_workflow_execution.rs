@@ -3,7 +3,7 @@
 use super::handler::{Handler, Source};
 use super::new_run::check_blob;
 use crate::event::{Attributes, NewEvent};
-use crate::execution::{Execution, namespace_of};
+use crate::execution::{Execution, find_namespace};
 use crate::id::QueueKey;
 use crate::mutation::ExecutionTarget;
 use crate::reply::{Fault, Refusal, Reply, Stop};
@@ -25,7 +25,7 @@ impl Handler for SignalWorkflowExecution<'_> {
 
     fn apply(&self, set: &mut WriteSet<'_>) -> Result<Reply, Stop> {
         let Self(request) = *self;
-        let namespace = namespace_of(set, &request.namespace)?;
+        let namespace = find_namespace(set, &request.namespace)?;
         let limits = set.limits_in(&namespace.name);
         check_blob(
             limits,

@@ -3,7 +3,7 @@
 use super::handler::{Handler, Source};
 use super::id_policy::require_registered;
 use crate::activity_execution::{ActivityExecution, Opening};
-use crate::execution::namespace_of;
+use crate::execution::find_namespace;
 use crate::id::{QueueKey, TaskKind};
 use crate::read::activity::newest_activity_run;
 use crate::read::namespace;
@@ -22,7 +22,7 @@ impl Handler for StartActivityExecution<'_> {
 
     fn apply(&self, set: &mut WriteSet<'_>) -> Result<Reply, Stop> {
         let Self(request) = *self;
-        let namespace = namespace_of(set, &request.namespace)?;
+        let namespace = find_namespace(set, &request.namespace)?;
         require_registered(&namespace)?;
         let opening = Opening::new(set, &namespace, request)?;
         let newest = newest_activity_run(&*set, namespace.number, &request.activity_id)?;

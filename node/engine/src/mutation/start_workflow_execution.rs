@@ -6,7 +6,7 @@ use super::new_run::{NewRun, open_new_run};
 use super::target;
 use crate::effect::AssignedTask;
 use crate::event::{Attributes, NewEvent};
-use crate::execution::{Execution, namespace_of};
+use crate::execution::{Execution, find_namespace};
 use crate::id::QueueKey;
 use crate::reply::{Fault, Refusal, Reply, Stop};
 use crate::rules::Rule;
@@ -25,7 +25,7 @@ impl Handler for StartWorkflowExecution<'_> {
 
     fn apply(&self, set: &mut WriteSet<'_>) -> Result<Reply, Stop> {
         let Self(request) = *self;
-        let namespace = namespace_of(set, &request.namespace)?;
+        let namespace = find_namespace(set, &request.namespace)?;
         super::id_policy::require_registered(&namespace)?;
         if !request.completion_callbacks.is_empty() && !set.follows(Rule::Callbacks) {
             let text = "completion callbacks are not implemented yet".to_owned();

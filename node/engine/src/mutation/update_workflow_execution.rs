@@ -1,7 +1,7 @@
 //! UpdateWorkflowExecution: admits the update once. A worker accepts or rejects it later.
 
 use super::handler::{Handler, Source};
-use crate::execution::{Execution, namespace_of, update as updates};
+use crate::execution::{Execution, find_namespace, update as updates};
 use crate::id::QueueKey;
 use crate::mutation::ExecutionTarget;
 use crate::reply::{Fault, Refusal, Reply, Stop};
@@ -22,7 +22,7 @@ impl Handler for UpdateWorkflowExecution<'_> {
 
     fn apply(&self, set: &mut WriteSet<'_>) -> Result<Reply, Stop> {
         let Self(request) = *self;
-        namespace_of(set, &request.namespace)?;
+        find_namespace(set, &request.namespace)?;
         let named = request.workflow_execution.as_ref();
         let target = ExecutionTarget::of(&request.namespace, named);
         let mut execution = Execution::find(set, &target)?;

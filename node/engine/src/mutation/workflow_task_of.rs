@@ -1,6 +1,6 @@
 //! Finds the run of a workflow task's token.
 
-use crate::execution::{Execution, namespace_of};
+use crate::execution::{Execution, find_namespace};
 use crate::id::TaskKind;
 use crate::mutation::TaskToken;
 use crate::reply::{Refusal, Stop};
@@ -18,7 +18,7 @@ pub(super) fn load<'set, 'tables>(
     token: &TaskToken,
     namespace: &str,
 ) -> Result<Execution<'set, 'tables>, Stop> {
-    if !namespace.is_empty() && namespace_of(set, namespace)?.number != token.run.namespace {
+    if !namespace.is_empty() && find_namespace(set, namespace)?.number != token.run.namespace {
         let text = "Operation requested with a token from a different namespace.";
         return Err(Refusal::InvalidArgument(text.to_owned()).into());
     }

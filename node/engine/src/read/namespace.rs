@@ -23,7 +23,7 @@ const SEARCH_SLICE: usize = 256;
 pub struct StoredNamespace(Arc<Record>);
 
 impl StoredNamespace {
-    fn new(record: Arc<Record>) -> Result<Self, Fault> {
+    pub(crate) fn new(record: Arc<Record>) -> Result<Self, Fault> {
         match &*record {
             Record::Namespace(_) => Ok(Self(record)),
             other => Err(Fault::Decode(format!("a namespace's key holds {other:?}"))),

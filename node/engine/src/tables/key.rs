@@ -105,7 +105,8 @@ impl KeyWriter {
     }
 
     pub(crate) fn done(self) -> Key {
-        Bytes::from(self.0)
+        // With spare capacity, `Bytes` would make a second allocation.
+        Bytes::from(self.0.into_boxed_slice())
     }
 }
 

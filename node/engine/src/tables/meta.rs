@@ -172,7 +172,7 @@ impl Default for Limits {
 /// Key of the counters.
 #[must_use]
 pub fn meta_key() -> Key {
-    KeyWriter::new(SYSTEM, 2).byte(0).done()
+    Key::from_static(&[SYSTEM, 0])
 }
 
 /// The keys of the configuration, of all namespaces and of all API keys. Nearly every call reads them,
@@ -182,7 +182,7 @@ pub const SETTINGS: Range<&[u8]> = &[SYSTEM, 1]..&[SYSTEM + 1];
 /// Key of the configuration.
 #[must_use]
 pub fn config_key() -> Key {
-    KeyWriter::new(SYSTEM, 2).byte(1).done()
+    Key::from_static(&[SYSTEM, 1])
 }
 
 /// Key of the last row that an unfinished search index contains.

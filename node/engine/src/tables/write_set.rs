@@ -12,7 +12,7 @@ use crate::schema::Schema;
 use crate::time::Timestamp;
 use crate::transition::Transition;
 use std::collections::BTreeMap;
-use std::sync::Arc;
+use std::sync::{Arc, LazyLock};
 
 /// Records to write (`Some`) and to delete (`None`), by key.
 pub type Changes = BTreeMap<Key, Option<Arc<Record>>>;
@@ -218,6 +218,12 @@ impl<'tables> WriteSet<'tables> {
 
     pub fn put(&mut self, key: Key, record: Record) {
         self.change(key, Some(Arc::new(record)));
+    }
+
+    /// Puts a posting. All postings share one empty record.
+    pub(crate) fn put_posting(&mut self, key: Key) {
+        static POSTING: LazyLock<Arc<Record>> = LazyLock::new(|| Arc::new(Record::Posting));
+        self.change(key, Some(Arc::clone(&POSTING)));
     }
 
     /// Deletes a record. Does nothing if there is none.

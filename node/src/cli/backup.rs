@@ -303,6 +303,9 @@ async fn receive(
 async fn take_mark(leader: &mut Admin) -> Result<u64, Failure> {
     match timeout(BEGIN_LIMIT, leader.take_mark(admin::TakeMarkRequest {})).await {
         Ok(Ok(answer)) => Ok(answer.into_inner().index),
+        Ok(Err(status)) if status.code() == tonic::Code::PermissionDenied => {
+            Err(Failure::failed(status.message()))
+        }
         Ok(Err(status)) => Err(Failure::failed(format!(
             "the leader cannot prepare the backup: {}; see `steadfast cluster health`",
             status.message()

@@ -55,6 +55,19 @@ async fn a_revocation_ends_the_waiting_polls_and_the_next_call_on_each_node() {
 }
 
 #[tokio::test]
+async fn a_compressed_request_above_the_limit_is_too_large_and_not_forbidden() {
+    let secured = Secured::start(1, &[]).await;
+    let key = secured.key(1, "own:write").await;
+    let gzip = tonic::codec::CompressionEncoding::Gzip;
+    let mut writer = secured.service(1, &key).send_compressed(gzip);
+    let mut request = start("own", "large");
+    request.identity = "x".repeat(steadfast::api::MESSAGE_BYTES_MAX);
+    let status = writer.start_workflow_execution(request).await.unwrap_err();
+    assert_eq!(status.code(), Code::ResourceExhausted, "{status:?}");
+    assert!(status.message().contains("after decompression"));
+}
+
+#[tokio::test]
 async fn a_node_that_is_behind_or_alone_refuses_no_good_key_and_serves_no_revoked_one() {
     let mut secured = Secured::start(3, &[]).await;
     let [leader, follower] = secured.roles().await;

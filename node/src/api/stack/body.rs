@@ -108,24 +108,21 @@ pub(super) async fn refuse(body: Body, status: Status) -> Status {
     status
 }
 
-/// Decompresses a request once, for all code that reads it. A request that cannot be decompressed
-/// stays as it is, and tonic reports the error.
-pub(super) fn unpack(headers: &HeaderMap, request: Bytes) -> Bytes {
+/// Decompresses a request once, for all code that reads it. Returns `None` if it becomes too large.
+/// A request that cannot be decompressed stays as it is, and tonic reports the error.
+pub(super) fn unpack(headers: &HeaderMap, request: Bytes) -> Option<Bytes> {
     let encoding = headers.get("grpc-encoding");
     let is_gzip = encoding.is_some_and(|encoding| encoding.as_bytes() == b"gzip");
-    match split(&request) {
-        Some((PACKED, packed)) if is_gzip => unpacked(packed).unwrap_or(request),
-        Some(_) | None => request,
-    }
-}
-
-fn unpacked(packed: &[u8]) -> Option<Bytes> {
+    let Some((PACKED, packed)) = split(&request).filter(|_| is_gzip) else {
+        return Some(request);
+    };
     let mut whole = vec![PLAIN; FRAME_HEADER];
-    let limit = u64::try_from(MESSAGE_BYTES_MAX).ok()? + 1;
-    let length = GzDecoder::new(packed).take(limit).read_to_end(&mut whole);
-    let length = length.ok().filter(|length| *length <= MESSAGE_BYTES_MAX)?;
+    let limit = MESSAGE_BYTES_MAX as u64 + 1;
+    let Ok(length) = GzDecoder::new(packed).take(limit).read_to_end(&mut whole) else {
+        return Some(request);
+    };
     whole[1..FRAME_HEADER].copy_from_slice(&u32::try_from(length).ok()?.to_be_bytes());
-    Some(whole.into())
+    (length <= MESSAGE_BYTES_MAX).then(|| whole.into())
 }
 
 /// Cuts chains of failures that are too deep to be decoded, here or after they were stored.
@@ -323,10 +320,14 @@ mod tests {
     fn a_packed_request_becomes_a_plain_one() {
         let mut headers = HeaderMap::new();
         let (plain, packed) = (request(PLAIN, b"text"), request(PACKED, &gzip(b"text")));
-        assert_eq!(unpack(&headers, packed.clone()), packed, "no encoding");
+        assert_eq!(
+            unpack(&headers, packed.clone()).unwrap(),
+            packed,
+            "no encoding"
+        );
         headers.insert("grpc-encoding", HeaderValue::from_static("gzip"));
-        assert_eq!(unpack(&headers, packed), plain);
-        assert_eq!(unpack(&headers, plain.clone()), plain);
+        assert_eq!(unpack(&headers, packed).unwrap(), plain);
+        assert_eq!(unpack(&headers, plain.clone()).unwrap(), plain);
         assert_eq!(message(&plain), b"text");
     }
 
@@ -347,14 +348,14 @@ mod tests {
             Bytes::new(),
             request(PACKED, b""),
             request(PACKED, b"no gzip"),
-            request(PACKED, &too_long),
             two.into(),
         ] {
-            assert_eq!(unpack(&headers, kept.clone()), kept);
+            assert_eq!(unpack(&headers, kept.clone()).unwrap(), kept);
             assert_eq!(message(&kept), b"");
         }
         let longest = gzip(&vec![0; MESSAGE_BYTES_MAX]);
-        let unpacked = unpack(&headers, request(PACKED, &longest));
+        let unpacked = unpack(&headers, request(PACKED, &longest)).unwrap();
         assert_eq!(message(&unpacked).len(), MESSAGE_BYTES_MAX);
+        assert_eq!(unpack(&headers, request(PACKED, &too_long)), None);
     }
 }

@@ -162,7 +162,7 @@ pub fn grpc_frames() -> Vec<Vec<u8>> {
 pub fn read_grpc_frame(input: &[u8]) -> bool {
     let mut headers = HeaderMap::new();
     headers.insert("grpc-encoding", HeaderValue::from_static("gzip"));
-    let unpacked = body::unpack(&headers, Bytes::copy_from_slice(input));
+    let unpacked = body::unpack(&headers, Bytes::copy_from_slice(input)).unwrap_or_default();
     let message = body::message(&unpacked);
     assert!(message.len() <= MESSAGE_BYTES_MAX.max(input.len()));
     assert!(message.is_empty() || frame(0, message) == unpacked);

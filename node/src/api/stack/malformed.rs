@@ -43,12 +43,15 @@ pub(super) fn correct_read_error<B: Default>(response: Response<B>) -> Response<
         return Status::internal(words).into_http();
     }
     if status.code() == Code::ResourceExhausted && words.starts_with(UNPACKED_TOO_LARGE) {
-        let words = format!(
-            "grpc: received message after decompression larger than max {MESSAGE_BYTES_MAX}"
-        );
-        return Status::resource_exhausted(words).into_http();
+        return unpacked_too_large().into_http();
     }
     response
+}
+
+pub(super) fn unpacked_too_large() -> Status {
+    Status::resource_exhausted(format!(
+        "grpc: received message after decompression larger than max {MESSAGE_BYTES_MAX}"
+    ))
 }
 
 /// Cuts text and details of a status so that they fit into a header.

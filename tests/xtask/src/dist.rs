@@ -82,7 +82,9 @@ fn failed(path: &Path) -> impl Fn(std::io::Error) -> String {
 fn build(flag: Option<String>) -> Result<std::path::PathBuf, String> {
     let host = run_in(&root(), "rustc", &["--print", "host-tuple"])?;
     let host = host.trim();
-    let flags: Vec<String> = static_flags().into_iter().chain(flag).collect();
+    // These flags replace those of `.cargo/config.toml`, so they repeat its flag (decision 0004).
+    let mut flags = vec!["--cfg=tokio_unstable".to_owned()];
+    flags.extend(static_flags().into_iter().chain(flag));
     let mut command = Command::new("cargo");
     command
         .args(["build", "--profile", "dist", "--locked", "-p", "steadfast"])

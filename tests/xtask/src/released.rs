@@ -4,11 +4,17 @@ use crate::jepsen::SKIPPED;
 use crate::program::{run_build, run_command, run_in};
 use crate::{release, root, say, target_dir};
 use std::fs;
+use std::os::unix::fs::symlink;
 use std::path::Path;
 use std::process::Command;
 
 /// The programs and documents from which users could copy code.
 const PROGRAMS: [&str; 3] = ["examples", "sdk/README.md", "sdk/testing/README.md"];
+
+/// The folders with the members of today's workspace.
+const ROOMS: [&str; 6] = ["examples", "jepsen", "node", "proto", "sdk", "tests"];
+/// The folder of a release's programs beside them.
+const OLD: &str = "released";
 
 /// A package that contains the documentation of the release.
 const DOCUMENTS: &str = r#"[package]
@@ -53,20 +59,22 @@ pub(crate) fn run() -> Result<(), String> {
 /// Takes the programs from git, and runs their own tests.
 fn test_programs(release: &str) -> Result<(), String> {
     let folder = target_dir().join("releases").join(release);
-    take_programs(&folder, release)?;
-    write_manifests(&folder, release).map_err(|error| format!("{}: {error}", folder.display()))?;
+    // The folder may be missing. Its links are removed, not followed.
+    fs::remove_dir_all(&folder).ok();
+    take_programs(&folder.join(OLD), release)?;
+    write_workspace(&folder, release).map_err(|error| format!("{}: {error}", folder.display()))?;
     let test = |what: &[&str]| {
         let mut command = Command::new("cargo");
         command
             .args(["test", "--quiet", "--workspace", "--manifest-path"])
             .arg(folder.join("Cargo.toml"))
             .args(what)
-            // A shared build directory, because some dependencies are the same.
             .env("CARGO_TARGET_DIR", target_dir())
             .current_dir(root());
         run_command(command, &format!("a program of {release} fails"))
     };
-    test(&["--test", "examples"])?;
+    test(&["--test", "released_examples"])?;
+    // Also repeats today's documents, because a choice of packages would change the features.
     test(&["--doc"])
 }
 
@@ -111,23 +119,25 @@ fn take_programs(folder: &Path, release: &str) -> Result<(), String> {
     run_build(unpack)
 }
 
-/// Creates a workspace for the programs, with the dependencies, profiles and versions of this one.
-fn write_manifests(folder: &Path, release: &str) -> std::io::Result<()> {
-    let ours = fs::read_to_string(root().join("Cargo.toml"))?;
-    let lines = ours.lines().filter_map(|line| match line {
-        _ if line.starts_with("members = ") => {
-            Some(r#"members = ["documents", "examples"]"#.to_owned())
-        }
-        _ if line.starts_with("default-members = ") => None,
-        _ => Some(line.replace("{ path = \"", &format!("{{ path = \"{}/", root().display()))),
-    });
-    let manifest: Vec<String> = lines.collect();
-    fs::write(folder.join("Cargo.toml"), manifest.join("\n"))?;
+/// Creates a copy of this workspace with the programs as further members. Its crates have the same
+/// relative paths and features, so cargo does not build them again.
+fn write_workspace(folder: &Path, release: &str) -> std::io::Result<()> {
+    let members = format!("\nmembers = [\"{OLD}/documents\", \"{OLD}/examples\", ");
+    let ours = fs::read_to_string(root().join("Cargo.toml"))?.replace("\nmembers = [", &members);
+    let profile = format!("[profile.dev.package.examples-{release}]\nopt-level = 0\n");
+    fs::write(folder.join("Cargo.toml"), ours + &profile)?;
     fs::copy(root().join("Cargo.lock"), folder.join("Cargo.lock"))?;
+    let link = |room: &&str| symlink(root().join(room), folder.join(room));
+    ROOMS.iter().try_for_each(link)?;
+    write_packages(&folder.join(OLD), release)
+}
+
+fn write_packages(folder: &Path, release: &str) -> std::io::Result<()> {
     let examples = folder.join("examples/Cargo.toml");
-    // Today's `steadfast` also contains a package with this name, and names must be unique.
+    // Today's workspace has a package and a test with these names.
     let renamed = fs::read_to_string(&examples)?
         .replace("\"steadfast-examples\"", &format!("\"examples-{release}\""))
+        .replace("name = \"examples\"", "name = \"released_examples\"")
         .replace("[lib]", "[lib]\nname = \"steadfast_examples\"");
     fs::write(examples, renamed)?;
     let documents = folder.join("documents");

@@ -102,7 +102,7 @@ fn test_steps(quick: bool, long: bool, seed: u64) -> Result<Vec<Step>, String> {
         steps.push(step("golden histories under leader kills", kills));
         let lockstep = "cargo xtask lockstep --no-build --stable --where-possible";
         steps.push(step("lockstep", lockstep));
-        // Runs last, because its builds replace those of this workspace.
+        // Runs last, because its examples replace the programs of today's.
         steps.push(step("programs of the releases", "cargo xtask released"));
     }
     if long {

@@ -86,7 +86,7 @@ const INSTALLS: &str = "it downloads packages; the test uses those of `cargo xta
 
 /// The first words of commands that cannot run in a test, and the reasons.
 const NOT_RUN: &[(&str, &str)] = &[
-    ("cargo install --locked --path node", BUILDS),
+    ("cargo install --locked --profile dist --path node", BUILDS),
     ("cargo xtask", BUILDS),
     ("cargo test", BUILDS),
     ("cargo run", BUILDS),

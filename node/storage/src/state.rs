@@ -153,7 +153,7 @@ impl<R: Record> StateStore<R> {
     /// must be only one writer, and positions must not descend. Several calls may use the same
     /// position, one for each mutation of an entry.
     pub fn merge(&self, changes: Vec<(Key, Option<Arc<R>>)>, applied: Position) {
-        self.current().merge(changes, applied);
+        Arc::make_mut(&mut self.current()).merge(changes, applied);
     }
 
     /// Freezes the overlay at the applied position, without a copy. Call this while applying a
@@ -169,7 +169,7 @@ impl<R: Record> StateStore<R> {
         );
         let marked_at = &self.shared().marked_at;
         *marked_at.lock() = Some(Instant::now());
-        if current.freeze(meta, *self.shared().format.lock()) {
+        if Arc::make_mut(&mut current).freeze(meta, *self.shared().format.lock()) {
             self.shared().frozen.send_replace(current.frozen.len());
             drop(current);
             self.shared().wake.wake();
@@ -373,7 +373,7 @@ impl<R: Record> StateStore<R> {
             .map_err(StateError::io("fsync", &shared.dir))?;
         let stored = Arc::new(files.open(manifest)?);
         let generation = self.current().generation + 1;
-        let next = Current::on_disk(stored.clone(), &shared.dir, generation)?;
+        let next = Arc::new(Current::on_disk(stored.clone(), &shared.dir, generation)?);
         files.save(&stored)?;
         let old = {
             let mut current = self.current();
@@ -408,7 +408,7 @@ impl<R: Record> StateStore<R> {
         &self.handle.0
     }
 
-    fn current(&self) -> parking_lot::MutexGuard<'_, Current<R>> {
+    fn current(&self) -> parking_lot::MutexGuard<'_, Arc<Current<R>>> {
         self.shared().current()
     }
 

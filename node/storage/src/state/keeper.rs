@@ -221,7 +221,7 @@ impl<R: Record> Keeper<R> {
         delta_bytes.fetch_add(bytes, Ordering::Relaxed);
         {
             let mut current = shared.current();
-            current.drop_oldest_frozen(stored.clone());
+            Arc::make_mut(&mut current).drop_oldest_frozen(stored.clone());
             shared.frozen.send_replace(current.frozen.len());
             shared.room.notify_all();
         }
@@ -294,7 +294,7 @@ impl<R: Record> Keeper<R> {
         if is_last && stored.layers.len() == 1 {
             self.planner = MergePlanner::default();
         }
-        shared.current().stored = stored;
+        Arc::make_mut(&mut shared.current()).stored = stored;
         let counts = &shared.counts;
         counts.merges.fetch_add(is_last.into(), Ordering::Relaxed);
         counts.merge_bytes.fetch_add(bytes, Ordering::Relaxed);

@@ -64,7 +64,7 @@ pub(crate) fn open<R: Record>(
         factory,
         dir: dir.to_path_buf(),
         options,
-        current: Mutex::new(Current::on_disk(stored.clone(), dir, 0)?),
+        current: Mutex::new(Arc::new(Current::on_disk(stored.clone(), dir, 0)?)),
         files: Mutex::new(files),
         fronts: Arc::default(),
         marked_at: Mutex::default(),

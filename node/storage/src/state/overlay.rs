@@ -36,7 +36,7 @@ pub(crate) struct Frozen<R> {
     pub(crate) bytes: usize,
 }
 
-/// All parts of a view. Protected by a lock that is held only briefly.
+/// All parts of a view. Views share it, and a change copies it only while a view holds it.
 #[derive(Debug)]
 pub(crate) struct Current<R> {
     pub(crate) active: Overlay<R>,
@@ -58,6 +58,22 @@ pub(crate) struct Current<R> {
     pub(crate) mark: u64,
     /// Number of installs. Work that began before an install is invalid.
     pub(crate) generation: u64,
+}
+
+// A derived `Clone` would require it of the records.
+impl<R> Clone for Current<R> {
+    fn clone(&self) -> Self {
+        Self {
+            active: self.active.clone(),
+            residents: self.residents.clone(),
+            gaps: self.gaps.clone(),
+            learned: self.learned.clone(),
+            frozen: self.frozen.clone(),
+            stored: self.stored.clone(),
+            meta: self.meta.clone(),
+            ..*self
+        }
+    }
 }
 
 impl<R: Record> Current<R> {

@@ -112,7 +112,7 @@ pub(crate) struct Shared<R> {
     pub(crate) factory: Arc<dyn IndexFactory>,
     pub(crate) dir: PathBuf,
     pub(crate) options: StateOptions,
-    pub(crate) current: Mutex<Current<R>>,
+    pub(crate) current: Mutex<Arc<Current<R>>>,
     pub(crate) files: Mutex<Files>,
     pub(crate) fronts: Arc<Fronts>,
     /// The format that the owner allows for the next marks.
@@ -133,7 +133,7 @@ pub(crate) struct Shared<R> {
 }
 
 impl<R> Shared<R> {
-    pub(crate) fn current(&self) -> MutexGuard<'_, Current<R>> {
+    pub(crate) fn current(&self) -> MutexGuard<'_, Arc<Current<R>>> {
         self.current.lock()
     }
 

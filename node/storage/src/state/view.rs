@@ -2,11 +2,9 @@
 
 use super::fault::{StateError, StateFault};
 use super::fronts::Fronts;
-use super::gaps::{Gaps, Learned};
 use super::headed_key::Sought;
-use super::overlay::{Current, Frozen, Overlay, Residents, decode, is_resident};
+use super::overlay::{Current, Overlay, decode, is_resident};
 use super::record::{Key, Record, key_after};
-use super::stored::Stored;
 use super::stored_scan::StoredScan;
 use super::table::Reading;
 use super::table_cursor::Scan;
@@ -23,31 +21,15 @@ const GAP_MIN_DELETED: usize = 8;
 /// Cheap to take and to clone. Callers should drop a view soon, because it keeps overlays in memory
 /// and files on disk.
 pub struct View<R> {
-    active: Overlay<R>,
-    residents: Residents<R>,
-    frozen: Arc<[Arc<Frozen<R>>]>,
-    stored: Arc<Stored>,
+    state: Arc<Current<R>>,
     fronts: Arc<Fronts>,
-    generation: u64,
-    gaps: Gaps,
-    learned: Arc<Learned>,
-    merges: u64,
-    applied: Option<Position>,
 }
 
 impl<R> Clone for View<R> {
     fn clone(&self) -> Self {
         Self {
-            active: self.active.clone(),
-            residents: self.residents.clone(),
-            frozen: self.frozen.clone(),
-            stored: self.stored.clone(),
+            state: self.state.clone(),
             fronts: self.fronts.clone(),
-            generation: self.generation,
-            gaps: self.gaps.clone(),
-            learned: self.learned.clone(),
-            merges: self.merges,
-            applied: self.applied,
         }
     }
 }
@@ -55,7 +37,7 @@ impl<R> Clone for View<R> {
 impl<R> std::fmt::Debug for View<R> {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         f.debug_struct("View")
-            .field("applied", &self.applied)
+            .field("applied", &self.state.applied)
             .finish_non_exhaustive()
     }
 }
@@ -69,18 +51,10 @@ struct Found<R> {
 }
 
 impl<R: Record> View<R> {
-    pub(crate) fn of(current: &Current<R>, fronts: &Arc<Fronts>) -> Self {
+    pub(crate) fn of(current: &Arc<Current<R>>, fronts: &Arc<Fronts>) -> Self {
         Self {
-            active: current.active.clone(),
-            residents: current.residents.clone(),
-            frozen: current.frozen.clone(),
-            stored: current.stored.clone(),
+            state: current.clone(),
             fronts: fronts.clone(),
-            generation: current.generation,
-            gaps: current.gaps.clone(),
-            learned: current.learned.clone(),
-            merges: current.merges,
-            applied: current.applied,
         }
     }
 
@@ -88,7 +62,7 @@ impl<R: Record> View<R> {
     /// yet.
     #[must_use]
     pub fn position(&self) -> Option<Position> {
-        self.applied
+        self.state.applied
     }
 
     /// Returns the record of a key. May read from disk.
@@ -97,12 +71,16 @@ impl<R: Record> View<R> {
     /// [`StateFault`] when storage is broken.
     pub fn get(&self, key: &[u8]) -> Result<Option<Arc<R>>, StateFault> {
         if is_resident::<R>(key) {
-            return Ok(self.residents.get(&Sought::new(key)).cloned());
+            return Ok(self.state.residents.get(&Sought::new(key)).cloned());
         }
         if let Some(value) = self.newest_change(key) {
             return Ok(value.clone());
         }
-        let value = self.stored.get(key).map_err(|error| self.report(error))?;
+        let value = self
+            .state
+            .stored
+            .get(key)
+            .map_err(|error| self.report(error))?;
         value.map(|value| decode(key, &value)).transpose()
     }
 
@@ -154,7 +132,7 @@ impl<R: Record> View<R> {
             return Ok(found);
         }
         // Jumps over known gaps. Each jump ends at a later key, so the loop ends.
-        let known_end = self.gaps.end_of(&scan.from);
+        let known_end = self.state.gaps.end_of(&scan.from);
         let mut next = Some(known_end.map_or(&scan.from[..], |end| end).to_vec());
         let mut dead = 0;
         // The first record of a queue ends a gap, and is mostly new. Then no file has to be read.
@@ -180,8 +158,9 @@ impl<R: Record> View<R> {
         if dead >= GAP_MIN_DELETED || nothing && known_end.is_none() {
             let first = found.keys.first().cloned();
             if let Some(gap_end) = first.or(scan.to.map(Key::from)) {
-                self.learned
-                    .report_gap(self.merges, scan.from.into(), gap_end);
+                self.state
+                    .learned
+                    .report_gap(self.state.merges, scan.from.into(), gap_end);
             }
         }
         Ok(found)
@@ -198,9 +177,14 @@ impl<R: Record> View<R> {
         let in_range = |overlay| overlay_iter(overlay, &scan).peekable();
         let mut overlays: Vec<Peekable<OverlayIter<'_, R>>> =
             self.overlays().map(in_range).collect();
-        let (generation, limit) = (self.generation, found.limit);
-        let mut stored =
-            StoredScan::new(&self.stored, &self.fronts, generation, scan.clone(), limit);
+        let (generation, limit) = (self.state.generation, found.limit);
+        let mut stored = StoredScan::new(
+            &self.state.stored,
+            &self.fronts,
+            generation,
+            scan.clone(),
+            limit,
+        );
         let (mut dead, mut dead_run) = (0, 0);
         while found.keys.len() < limit && walked.at_gap.is_none() {
             stored.fill().map_err(|error| self.report(error))?;
@@ -221,10 +205,10 @@ impl<R: Record> View<R> {
             walked.dead_before_first += usize::from(found.keys.is_empty());
             // A jump asks each layer again, which is not worth it for a few records.
             if !scan.reverse && dead_run >= GAP_MIN_DELETED {
-                walked.at_gap = self.gaps.end_of(&key).map(|end| end.to_vec());
+                walked.at_gap = self.state.gaps.end_of(&key).map(|end| end.to_vec());
             }
         }
-        self.learned.add_dead_passed(dead);
+        self.state.learned.add_dead_passed(dead);
         Ok(walked)
     }
 
@@ -269,11 +253,12 @@ impl<R: Record> View<R> {
 
     /// Returns the overlays, newest first.
     fn overlays(&self) -> impl Iterator<Item = &Overlay<R>> {
-        std::iter::once(&self.active).chain(self.frozen.iter().map(|frozen| &frozen.records))
+        std::iter::once(&self.state.active)
+            .chain(self.state.frozen.iter().map(|frozen| &frozen.records))
     }
 
     fn report(&self, error: StateError) -> StateFault {
-        self.stored.cache.report(error)
+        self.state.stored.cache.report(error)
     }
 }
 

@@ -2,6 +2,7 @@
 
 use super::super::MESSAGE_BYTES_MAX;
 use super::super::token::{self, AnyTask};
+use super::malformed::{unknown_encoding, unpacked_too_large, unreadable};
 use crate::shard::Shard;
 use bytes::{BufMut, Bytes, BytesMut};
 use flate2::read::GzDecoder;
@@ -108,21 +109,26 @@ pub(super) async fn refuse(body: Body, status: Status) -> Status {
     status
 }
 
-/// Decompresses a request once, for all code that reads it. Returns `None` if it becomes too large.
-/// A request that cannot be decompressed stays as it is, and tonic reports the error.
-pub(super) fn unpack(headers: &HeaderMap, request: Bytes) -> Option<Bytes> {
-    let encoding = headers.get("grpc-encoding");
-    let is_gzip = encoding.is_some_and(|encoding| encoding.as_bytes() == b"gzip");
-    let Some((PACKED, packed)) = split(&request).filter(|_| is_gzip) else {
-        return Some(request);
+/// Decompresses a request once, for all code that reads it. Refuses a request that has no readable
+/// message: the later layers could not find its namespace, and would report a missing role.
+pub(super) fn unpack(headers: &HeaderMap, request: Bytes) -> Result<Bytes, Status> {
+    let encoding = headers.get("grpc-encoding").map(HeaderValue::as_bytes);
+    let packed = match (split(&request), encoding) {
+        (Some((PLAIN, _)), _) => return Ok(request),
+        (Some((PACKED, packed)), Some(b"gzip")) => packed,
+        (Some((PACKED, _)), Some(other)) if other != b"identity" => return Err(unknown_encoding()),
+        (Some(_), _) => return Err(unreadable("protocol error: invalid compression flag")),
+        (None, _) => return Err(unreadable("the message is missing or incomplete")),
     };
     let mut whole = vec![PLAIN; FRAME_HEADER];
     let limit = MESSAGE_BYTES_MAX as u64 + 1;
-    let Ok(length) = GzDecoder::new(packed).take(limit).read_to_end(&mut whole) else {
-        return Some(request);
-    };
-    whole[1..FRAME_HEADER].copy_from_slice(&u32::try_from(length).ok()?.to_be_bytes());
-    (length <= MESSAGE_BYTES_MAX).then(|| whole.into())
+    let length = GzDecoder::new(packed).take(limit).read_to_end(&mut whole);
+    let length = length.map_err(|error| unreadable(&format!("Error decompressing: {error}")))?;
+    let fitting = u32::try_from(length)
+        .ok()
+        .filter(|_| length <= MESSAGE_BYTES_MAX);
+    whole[1..FRAME_HEADER].copy_from_slice(&fitting.ok_or_else(unpacked_too_large)?.to_be_bytes());
+    Ok(whole.into())
 }
 
 /// Cuts chains of failures that are too deep to be decoded, here or after they were stored.
@@ -320,11 +326,11 @@ mod tests {
     fn a_packed_request_becomes_a_plain_one() {
         let mut headers = HeaderMap::new();
         let (plain, packed) = (request(PLAIN, b"text"), request(PACKED, &gzip(b"text")));
-        assert_eq!(
-            unpack(&headers, packed.clone()).unwrap(),
-            packed,
-            "no encoding"
-        );
+        let refusal = unpack(&headers, packed.clone()).unwrap_err();
+        assert_eq!(refusal.code(), tonic::Code::Internal, "no encoding");
+        headers.insert("grpc-encoding", HeaderValue::from_static("snappy"));
+        let refusal = unpack(&headers, packed.clone()).unwrap_err();
+        assert_eq!(refusal.code(), tonic::Code::Unimplemented);
         headers.insert("grpc-encoding", HeaderValue::from_static("gzip"));
         assert_eq!(unpack(&headers, packed).unwrap(), plain);
         assert_eq!(unpack(&headers, plain.clone()).unwrap(), plain);
@@ -339,23 +345,26 @@ mod tests {
     }
 
     #[test]
-    fn what_cannot_be_unpacked_stays_as_it_is() {
+    fn what_cannot_be_unpacked_is_refused() {
         let mut headers = HeaderMap::new();
         headers.insert("grpc-encoding", HeaderValue::from_static("gzip"));
         let too_long = gzip(&vec![0; MESSAGE_BYTES_MAX + 1]);
         let two = [request(PACKED, &gzip(b"one")), request(PLAIN, b"two")].concat();
-        for kept in [
+        for broken in [
             Bytes::new(),
             request(PACKED, b""),
             request(PACKED, b"no gzip"),
+            request(2, b"text"),
+            request(PLAIN, b"text").slice(..7),
             two.into(),
         ] {
-            assert_eq!(unpack(&headers, kept.clone()).unwrap(), kept);
-            assert_eq!(message(&kept), b"");
+            let refusal = unpack(&headers, broken).unwrap_err();
+            assert_eq!(refusal.code(), tonic::Code::Internal);
         }
         let longest = gzip(&vec![0; MESSAGE_BYTES_MAX]);
         let unpacked = unpack(&headers, request(PACKED, &longest)).unwrap();
         assert_eq!(message(&unpacked).len(), MESSAGE_BYTES_MAX);
-        assert_eq!(unpack(&headers, request(PACKED, &too_long)), None);
+        let refusal = unpack(&headers, request(PACKED, &too_long)).unwrap_err();
+        assert_eq!(refusal.code(), tonic::Code::ResourceExhausted);
     }
 }

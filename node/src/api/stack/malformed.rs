@@ -3,6 +3,7 @@
 use super::super::MESSAGE_BYTES_MAX;
 use bytes::Bytes;
 use http::Response;
+use tonic::metadata::MetadataValue;
 use tonic::{Code, Status};
 
 /// Beginnings of tonic's messages for a request that it could not read.
@@ -37,15 +38,27 @@ pub(super) fn correct_read_error<B: Default>(response: Response<B>) -> Response<
     if status.details().len() > DETAILS_BYTES_MAX {
         return Status::new(status.code(), words).into_http();
     }
-    let unreadable = UNREADABLE.iter().any(|start| words.starts_with(start));
-    if status.code() == Code::Internal && unreadable {
-        let words = format!("grpc: error unmarshalling request: {words}");
-        return Status::internal(words).into_http();
+    let is_unreadable = UNREADABLE.iter().any(|start| words.starts_with(start));
+    if status.code() == Code::Internal && is_unreadable {
+        return unreadable(words).into_http();
     }
     if status.code() == Code::ResourceExhausted && words.starts_with(UNPACKED_TOO_LARGE) {
         return unpacked_too_large().into_http();
     }
     response
+}
+
+pub(super) fn unreadable(cause: &str) -> Status {
+    Status::internal(format!("grpc: error unmarshalling request: {cause}"))
+}
+
+pub(super) fn unknown_encoding() -> Status {
+    let mut status = Status::unimplemented("the request's compression is not supported; use gzip");
+    let accepted = MetadataValue::from_static("gzip,identity");
+    status
+        .metadata_mut()
+        .insert("grpc-accept-encoding", accepted);
+    status
 }
 
 pub(super) fn unpacked_too_large() -> Status {

@@ -83,9 +83,7 @@ impl Room {
             return Err(convert_unavailable(Unavailable::DeadlineExceeded));
         };
         let sent = collected.map_err(|error| self.convert_error(kind, error))?;
-        let (sent_bytes, request) = (sent.len(), unpack(headers, sent));
-        // The later layers could not read its namespace, and would report a missing role.
-        let request = request.ok_or_else(super::malformed::unpacked_too_large)?;
+        let (sent_bytes, request) = (sent.len(), unpack(headers, sent)?);
         if request.len() > sent_bytes && !admit(request.len()) {
             return Err(self.convert_error(kind, CollectError::NoRoom));
         }

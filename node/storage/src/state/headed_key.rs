@@ -5,20 +5,23 @@ use super::record::Key;
 use equivalent::{Comparable, Equivalent};
 use std::cmp::Ordering;
 
-/// The first 16 bytes of a key, filled with zeros. Different heads have the order of their keys.
+/// Rows of lists, postings and queued tasks mostly share their first 16 bytes with their neighbours.
+const HEAD_BYTES: usize = 32;
+
+/// The first bytes of a key, filled with zeros. Different heads have the order of their keys.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-struct Head(u64, u64);
+struct Head(u64, u64, u64, u64);
 
 impl Head {
     #[inline]
     fn of(key: &[u8]) -> Self {
         let bytes = key.first_chunk().copied().unwrap_or_else(|| {
-            let mut bytes = [0; 16];
+            let mut bytes = [0; HEAD_BYTES];
             bytes[..key.len()].copy_from_slice(key);
             bytes
         });
-        let number = u128::from_be_bytes(bytes);
-        Self((number >> 64) as u64, number as u64)
+        let word = |at: usize| u64::from_be_bytes(bytes.as_chunks().0[at]);
+        Self(word(0), word(1), word(2), word(3))
     }
 }
 
@@ -74,7 +77,7 @@ mod tests {
     #[test]
     fn keys_have_the_order_of_their_bytes_around_the_end_of_the_head() {
         let mut keys = Vec::new();
-        for length in [0, 1, 7, 8, 9, 14, 15, 16, 17] {
+        for length in [0, 1, 7, 8, 9, 15, 16, 23, 24, 30, 31, 32, 33] {
             for fill in [0, 1, 255] {
                 for tail in [&[][..], &[0], &[0, 0], &[0, 1], &[1], &[255]] {
                     keys.push(Key::from([&vec![fill; length][..], tail].concat()));

@@ -69,13 +69,10 @@ impl Services {
             .add_service(test.accept_compressed(GZIP).send_compressed(GZIP))
             .add_service(admin)
             .add_service(NexusServer::new(api.clone()))
-            .add_service(operator);
-        let handlers = stack::Routers {
-            workflow,
-            others: reflection::add_to(handlers).prepare(),
-        };
+            .add_service(operator)
+            .add_service(workflow);
         Self {
-            stack: stack::build(&api, security, callers, handlers),
+            stack: stack::build(&api, security, callers, reflection::add_to(handlers)),
             shard,
             reporter,
         }

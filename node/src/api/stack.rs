@@ -26,7 +26,6 @@ mod right;
 mod room;
 
 pub(crate) use caller::bearer;
-pub(crate) use forward::Routers;
 
 use super::Api;
 use super::route::{Reach, Route};
@@ -42,6 +41,7 @@ use steadfast_gateway::Stack;
 use tokio::time::Instant;
 use tonic::Status;
 use tonic::body::Body;
+use tonic::service::Routes;
 use tower::layer::layer_fn;
 use tower::util::BoxCloneSyncService;
 use tower::{Layer, Service, ServiceBuilder};
@@ -155,7 +155,7 @@ pub(crate) fn build(
     api: &Arc<Api>,
     security: &Security,
     callers: Option<Arc<Callers>>,
-    handlers: Routers,
+    handlers: Routes,
 ) -> Stack {
     let room = Arc::new(room::Room::new(api.shard.sizes()));
     let is_controlled = callers.is_some();

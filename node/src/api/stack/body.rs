@@ -136,8 +136,7 @@ pub(super) fn cut_failures(method: &str, request: Bytes) -> Bytes {
     causes::cut_request(method, message(&request)).map_or(request, |cut| framed(&cut))
 }
 
-/// Returns a request's message. The message is empty if the request is still compressed or is not a
-/// single frame.
+/// Returns the message of a request that has passed [`unpack`].
 pub(super) fn message(request: &[u8]) -> &[u8] {
     match split(request) {
         Some((PLAIN, message)) => message,

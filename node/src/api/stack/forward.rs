@@ -14,7 +14,7 @@ use crate::access::Security;
 use crate::api::Api;
 use crate::api::call::{FORWARDED_HEADER, parse_timeout, timeout_text};
 use crate::api::deliver::Delivered;
-use crate::api::rpc::{self, Kind, Rpc};
+use crate::api::rpc::{Kind, Rpc};
 use crate::api::status::{NOT_LEADER_HEADER, convert_unavailable};
 use crate::shard::worker_key;
 use crate::shard::{LEADER_WAIT, Shard, Unavailable};
@@ -25,7 +25,6 @@ use std::sync::Arc;
 use std::task::{Context, Poll};
 use std::time::Duration;
 use steadfast_net::Origin;
-use steadfast_proto::services::WorkflowServer;
 use tokio::time::{Instant, sleep_until, timeout_at};
 use tonic::body::Body;
 use tonic::service::Routes;
@@ -49,14 +48,7 @@ pub(super) struct Forwarder {
     pub(super) api: Arc<Api>,
     pub(super) channels: Channels,
     room: Arc<Room>,
-    handlers: Routers,
-}
-
-/// What finds the handler of a call.
-pub(crate) struct Routers {
-    /// Gets nearly all calls. They need no second search for their service.
-    pub(crate) workflow: WorkflowServer,
-    pub(crate) others: Routes,
+    handlers: Routes,
 }
 
 /// A call that can be tried more than once.
@@ -88,13 +80,13 @@ impl Forward {
         api: &Arc<Api>,
         security: &Security,
         room: Arc<Room>,
-        handlers: Routers,
+        handlers: Routes,
     ) -> Self {
         Self(Arc::new(Forwarder {
             api: api.clone(),
             channels: Channels::new(security.dialer()),
             room,
-            handlers,
+            handlers: handlers.prepare(),
         }))
     }
 }
@@ -130,10 +122,7 @@ impl Forwarder {
             deadline: call.arrived + timeout.unwrap_or(NO_DEADLINE).min(NO_DEADLINE),
         };
         match (call.rpc.kind, is_forwarded) {
-            (Kind::Local, _) => {
-                self.local(call.rpc, Request::from_parts(held.parts, call.body))
-                    .await
-            }
+            (Kind::Local, _) => self.local(Request::from_parts(held.parts, call.body)).await,
             (Kind::Read | Kind::Wait | Kind::List, _) => self.read(&held).await,
             (Kind::Poll, false) => self.poll_for_worker(held).await,
             (Kind::Shutdown, false) => {
@@ -151,16 +140,13 @@ impl Forwarder {
     /// Answers a call that only the leader may answer.
     pub(super) async fn as_leader(&self, call: &Held) -> Answer {
         right::check_as_leader(&self.api, call.rpc, &call.facts)?;
-        self.local(call.rpc, call.request()).await
+        self.local(call.request()).await
     }
 
     /// Answers a call on this node.
-    async fn local(&self, rpc: &Rpc, request: Request<Body>) -> Answer {
+    async fn local(&self, request: Request<Body>) -> Answer {
         let is_forwarded = request.headers().contains_key(FORWARDED_HEADER);
-        let Ok(response) = match rpc.service == rpc::Service::Workflow {
-            true => self.handlers.workflow.clone().call(request).await,
-            false => self.handlers.others.clone().call(request).await,
-        };
+        let Ok(response) = self.handlers.clone().call(request).await;
         let mut response = malformed::correct_read_error(correct_size_error(response));
         // The node with the worker's connection delivers the task, or returns it to its queue.
         let delivered = response.extensions_mut().remove::<Delivered>();

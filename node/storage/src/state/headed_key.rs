@@ -6,7 +6,7 @@ use equivalent::{Comparable, Equivalent};
 use std::cmp::Ordering;
 
 /// Rows of lists, postings and queued tasks mostly share their first 16 bytes with their neighbours.
-const HEAD_BYTES: usize = 32;
+pub(super) const HEAD_BYTES: usize = size_of::<Head>();
 
 /// The first bytes of a key, filled with zeros. Different heads have the order of their keys.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]

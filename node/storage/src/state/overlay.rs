@@ -3,7 +3,7 @@
 
 use super::fault::{StateError, StateFault};
 use super::gaps::{Gaps, Learned};
-use super::headed_key::{HeadedKey, Sought};
+use super::headed_key::{HEAD_BYTES, HeadedKey, Sought};
 use super::record::{Key, MAX_KEY_BYTES, Record};
 use super::stored::Stored;
 use super::table::Reading;
@@ -22,7 +22,7 @@ pub(crate) type Overlay<R> = OrdMap<HeadedKey, Option<Arc<R>>>;
 pub(crate) type Residents<R> = OrdMap<HeadedKey, Arc<R>>;
 
 /// Approximate memory of an overlay's entry, in addition to its key and record.
-const ENTRY_BYTES: usize = 96;
+const ENTRY_BYTES: usize = 80 + HEAD_BYTES;
 
 /// The changes between two marks. The keeper writes them to a delta file.
 #[derive(Debug)]

@@ -18,6 +18,8 @@ use std::process::Command;
 
 /// Limit of the program's size in bytes. A larger program costs users time and disk space.
 const BYTES_MAX: u64 = 40 << 20;
+/// The limit for a program whose relocations are not packed.
+const UNPACKED_BYTES_MAX: u64 = 42 << 20;
 
 /// The files that are copied as they are: the path in the repository, and the name in the output.
 const COPIED: [(&str, &str); 3] = [
@@ -37,10 +39,13 @@ pub(crate) fn run(is_guided: bool) -> Result<(), String> {
         build(None)?
     };
     let bytes = fs::metadata(&program).map_err(failed(&program))?.len();
-    if bytes > BYTES_MAX {
-        return Err(format!(
-            "the program has {bytes} bytes, more than {BYTES_MAX}"
-        ));
+    let most = if can_pack_relocations() {
+        BYTES_MAX
+    } else {
+        UNPACKED_BYTES_MAX
+    };
+    if bytes > most {
+        return Err(format!("the program has {bytes} bytes, more than {most}"));
     }
     let out = target_dir().join("packages");
     let version = gather(&out, &program)?;
@@ -97,12 +102,27 @@ fn build(flag: Option<String>) -> Result<std::path::PathBuf, String> {
 }
 
 /// Returns rustc's flags for a static program. The linker is a C compiler, so it takes a source file.
-fn static_flags() -> [String; 2] {
+fn static_flags() -> Vec<String> {
     let resolver = root().join("tests/xtask/src/dist/resolver.c");
-    [
+    let mut flags = vec![
         "-Ctarget-feature=+crt-static".to_owned(),
         format!("-Clink-arg={}", resolver.display()),
-    ]
+    ];
+    if can_pack_relocations() {
+        flags.push("-Clink-arg=-Wl,-z,pack-relative-relocs".to_owned());
+    }
+    flags
+}
+
+/// Packed relocations save 1.6 MiB, but only glibc 2.36 and later can start such a program.
+fn can_pack_relocations() -> bool {
+    let said = run_in(&root(), "getconf", &["GNU_LIBC_VERSION"]);
+    said.is_ok_and(|said| glibc_minor(&said) >= Some(36))
+}
+
+fn glibc_minor(said: &str) -> Option<u32> {
+    let rest = said.trim().strip_prefix("glibc 2.")?;
+    rest.split('.').next()?.parse().ok()
 }
 
 fn version(program: &Path) -> Result<String, String> {

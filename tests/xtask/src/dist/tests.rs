@@ -123,3 +123,10 @@ fn a_static_program_resolves_names_without_the_machine_s_modules() {
         "glibc alone needs the module"
     );
 }
+
+#[test]
+fn the_version_of_glibc_is_read() {
+    assert_eq!(glibc_minor("glibc 2.35\n"), Some(35));
+    assert_eq!(glibc_minor("glibc 2.41.9000\n"), Some(41));
+    assert_eq!(glibc_minor("musl 1.2"), None);
+}

@@ -17,6 +17,7 @@ use std::time::Duration;
 use steadfast::clock::RealClock;
 use steadfast::node::{Environment, Node, NodeOptions};
 use steadfast_proto::temporal::common::v1::WorkflowType;
+use steadfast_proto::temporal::namespace::v1::UpdateNamespaceInfo;
 use steadfast_proto::temporal::taskqueue::v1::TaskQueue;
 use steadfast_proto::temporal::workflowservice::v1 as wire;
 use steadfast_proto::temporal::workflowservice::v1::workflow_service_client::WorkflowServiceClient;
@@ -84,6 +85,40 @@ async fn each_service_accepts_and_sends_gzip() {
         assert!(message.is_some_and(|bytes| !bytes.is_empty()), "{method}");
     }
     drop(client);
+    node.stop().await;
+}
+
+#[tokio::test]
+async fn a_large_answer_is_compressed_at_the_fastest_level() {
+    let dir = tempfile::tempdir().unwrap();
+    let node = Node::start(options(dir.path())).await.unwrap();
+    let info = UpdateNamespaceInfo {
+        data: [("text".to_owned(), "a".repeat(20_000))].into(),
+        ..Default::default()
+    };
+    let update = wire::UpdateNamespaceRequest {
+        namespace: "default".into(),
+        update_info: Some(info.clone()),
+        ..Default::default()
+    };
+    let mut client = WorkflowServiceClient::new(connect(&node).await).accept_compressed(Gzip);
+    let updated = client.update_namespace(update).await.unwrap().into_inner();
+    assert_eq!(updated.namespace_info.unwrap().data, info.data);
+
+    let stream = TcpStream::connect(&node.addresses().grpc).await.unwrap();
+    let (mut sender, connection) = h2::client::handshake(stream).await.unwrap();
+    tokio::spawn(connection);
+    let url = "http://node/temporal.api.workflowservice.v1.WorkflowService/DescribeNamespace";
+    let request = http::Request::post(url).header("grpc-accept-encoding", "gzip");
+    let sent = sender.send_request(request.body(()).unwrap(), false);
+    let (answer, mut body) = sent.unwrap();
+    let message = Bytes::from_static(b"\0\0\0\0\x09\x0a\x07default");
+    body.send_data(message, true).unwrap();
+    let mut answer = answer.await.unwrap().into_body();
+    let data = answer.data().await.unwrap().unwrap();
+    // gRPC's flag, and the byte XFL of gzip's header. tonic's own compression writes 0 there.
+    assert_eq!((data[0], data[5 + 8]), (1, 4));
+    drop((client, sender, body, answer));
     node.stop().await;
 }
 

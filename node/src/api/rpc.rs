@@ -136,11 +136,16 @@ pub(super) const fn name_of(request: &'static str) -> &'static str {
     request.split_at(request.len() - "Request".len()).0
 }
 
+/// Marks an answer that the stack compresses in place of tonic.
+#[derive(Debug, Clone, Copy)]
+pub(super) struct LargeAnswer;
+
 /// Converts a handler's answer into a response.
 pub(super) fn answered<T: Message>(answer: impl Into<Response<T>>) -> Response<T> {
     let mut response = answer.into();
-    if response.get_ref().encoded_len() < COMPRESSED_FROM_BYTES {
-        response.disable_compression();
+    response.disable_compression();
+    if response.get_ref().encoded_len() >= COMPRESSED_FROM_BYTES {
+        response.extensions_mut().insert(LargeAnswer);
     }
     response
 }

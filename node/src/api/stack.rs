@@ -20,6 +20,7 @@ pub mod fuzz;
 mod limit;
 mod malformed;
 mod observe;
+mod pack;
 mod poll;
 mod receive;
 mod right;

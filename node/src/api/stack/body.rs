@@ -21,7 +21,7 @@ use tonic::body::Body;
 const FRAME_HEADER: usize = 5;
 /// The flag of a message says whether the message is compressed.
 const PLAIN: u8 = 0;
-const PACKED: u8 = 1;
+pub(super) const PACKED: u8 = 1;
 /// Limit of another node's answer in bytes. This server's pages are far smaller.
 const ANSWER_BYTES_MAX: usize = 128 * 1024 * 1024;
 
@@ -133,10 +133,10 @@ pub(super) fn unpack(headers: &HeaderMap, request: Bytes) -> Result<Bytes, Statu
 
 /// Cuts chains of failures that are too deep to be decoded, here or after they were stored.
 pub(super) fn cut_failures(method: &str, request: Bytes) -> Bytes {
-    causes::cut_request(method, message(&request)).map_or(request, |cut| framed(&cut))
+    causes::cut_request(method, message(&request)).map_or(request, |cut| framed(PLAIN, &cut))
 }
 
-/// Returns the message of a request that has passed [`unpack`].
+/// Returns the message of a single plain frame, such as a request that has passed [`unpack`].
 pub(super) fn message(request: &[u8]) -> &[u8] {
     match split(request) {
         Some((PLAIN, message)) => message,
@@ -155,9 +155,9 @@ pub(super) fn full(bytes: Bytes) -> Body {
     Body::new(Full::new(bytes))
 }
 
-fn framed(message: &[u8]) -> Bytes {
+pub(super) fn framed(flag: u8, message: &[u8]) -> Bytes {
     let mut data = BytesMut::with_capacity(FRAME_HEADER + message.len());
-    data.put_u8(PLAIN);
+    data.put_u8(flag);
     data.put_u32(u32::try_from(message.len()).unwrap_or(u32::MAX));
     data.extend_from_slice(message);
     data.freeze()
@@ -168,7 +168,7 @@ pub(super) fn frame(message: Bytes) -> Response<Body> {
     let mut trailers = HeaderMap::new();
     trailers.insert("grpc-status", HeaderValue::from_static("0"));
     let whole = WholeAnswer {
-        data: framed(&message),
+        data: framed(PLAIN, &message),
         trailers: Some(trailers),
     };
     let mut response = Response::new(whole.into_body());

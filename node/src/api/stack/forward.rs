@@ -7,6 +7,7 @@
 
 use super::body::{WholeAnswer, full};
 use super::channels::Channels;
+use super::pack::Packer;
 use super::poll::guard_task;
 use super::room::Room;
 use super::{Answer, Call, Facts, malformed, right};
@@ -49,6 +50,7 @@ pub(super) struct Forwarder {
     pub(super) channels: Channels,
     room: Arc<Room>,
     handlers: Routes,
+    packer: Packer,
 }
 
 /// A call that can be tried more than once.
@@ -87,6 +89,7 @@ impl Forward {
             channels: Channels::new(security.dialer()),
             room,
             handlers: handlers.prepare(),
+            packer: Packer::new(),
         }))
     }
 }
@@ -147,7 +150,8 @@ impl Forwarder {
     async fn local(&self, request: Request<Body>) -> Answer {
         let is_forwarded = request.headers().contains_key(FORWARDED_HEADER);
         let Ok(response) = self.handlers.clone().call(request).await;
-        let mut response = malformed::correct_read_error(correct_size_error(response));
+        let response = malformed::correct_read_error(correct_size_error(response));
+        let mut response = self.packer.pack(response);
         // The node with the worker's connection delivers the task, or returns it to its queue.
         let delivered = response.extensions_mut().remove::<Delivered>();
         match delivered.filter(|_| !is_forwarded) {

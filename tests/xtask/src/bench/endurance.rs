@@ -76,6 +76,9 @@ pub(crate) fn run(workflows: u64) -> Result<(), String> {
     let setting = document::setting(&cluster::program());
     let text = format!("{setting}\n\n{}", summary(&moments, &report));
     say(&text);
+    if report["errors"] != 0 {
+        say(&format!("last error: {}", report["last_error"]));
+    }
     if workflows > SETTLED_AFTER_WORKFLOWS {
         document::replace(super::DOCUMENT, "bench --endurance", &text)?;
     }

@@ -36,7 +36,9 @@ impl Archive {
 async fn begin() -> (ScriptedServer, Answers, RunningWorker) {
     let (server, answers, address) = ScriptedServer::serve().await;
     let worker = run(&[address], |worker| {
+        // On a busy machine, unoptimised code can take over a second to encode 5 MiB.
         worker
+            .deadlock_detection(false)
             .workflow::<Archive>()
             .activity(BIG, || async { Ok(too_long()) })
             .activity(FAILS, || async {

@@ -25,6 +25,7 @@ from temporalio.client import (
     SchedulePolicy,
     ScheduleSpec,
 )
+from temporalio.service import RPCError, RPCStatusCode
 from temporalio.worker import Worker
 
 QUEUE = "everyday"
@@ -101,7 +102,12 @@ async def run_batch_job(client: Client) -> None:
         request = wire.DeleteWorkflowExecutionRequest(
             namespace=client.namespace, workflow_execution=execution
         )
-        await client.workflow_service.delete_workflow_execution(request, retry=True)
+        try:
+            await client.workflow_service.delete_workflow_execution(request, retry=True)
+        except RPCError as error:
+            # If a killed leader took the answer, the SDK's retry finds the workflow deleted.
+            if error.status != RPCStatusCode.NOT_FOUND:
+                raise
     await wait_for_number(client, "WorkflowType = 'Waiting'", WAITING - DELETED)
 
 

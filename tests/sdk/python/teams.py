@@ -28,7 +28,8 @@ from teams_workflows import BILLING, TASK_LIMIT, AutoUpgrade, Billing, Caller, C
 
 NAMESPACE = "default"
 CALLER_QUEUE = "callers"
-STORY_LIMIT_S = 60
+# If a kill takes a worker's ShutdownWorker call, the worker waits a minute for its polls to end.
+STORY_LIMIT_S = 90
 # A ramp takes the first of these workflow ids from 7 % on, and the second from 95 % on.
 EARLY_ID, LATE_ID = "abcdef", "abcdefghij"
 ON_OLD, ON_NEW = "workflow 1, activity 1", "workflow 2, activity 2"

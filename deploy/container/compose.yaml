@@ -1,4 +1,4 @@
-# Three nodes and a proxy on one machine, with TLS and access control. See docs/deployment.md.
+# Three nodes and a proxy on one machine, with TLS and access control. See docs/operate/deploy.md.
 name: steadfast
 
 x-container: &container

@@ -1,18 +1,25 @@
 //! Tests that the documents name the commands. `tests/tests/manual.rs` runs them.
 
-const DOCUMENTS: [(&str, &str); 4] = [
-    ("README.md", include_str!("../../README.md")),
+const DOCUMENTS: [(&str, &str); 5] = [
     (
-        "docs/operations.md",
-        include_str!("../../docs/operations.md"),
+        "docs/operate/members.md",
+        include_str!("../../docs/operate/members.md"),
     ),
     (
-        "docs/configuration.md",
-        include_str!("../../docs/configuration.md"),
+        "docs/operate/troubleshoot.md",
+        include_str!("../../docs/operate/troubleshoot.md"),
     ),
     (
-        "docs/compatibility.md",
-        include_str!("../../docs/compatibility.md"),
+        "docs/operate/monitor.md",
+        include_str!("../../docs/operate/monitor.md"),
+    ),
+    (
+        "docs/reference/dynamic-configuration.md",
+        include_str!("../../docs/reference/dynamic-configuration.md"),
+    ),
+    (
+        "docs/operate/upgrade.md",
+        include_str!("../../docs/operate/upgrade.md"),
     ),
 ];
 

@@ -2,7 +2,7 @@
 //! comments. Writes their HTTP routes to `proto/temporal.routes`.
 //!
 //! Run it with `cargo build --manifest-path proto/update/Cargo.toml` after a change of the version
-//! in `Cargo.toml`, and give the new fields an engine version (docs/compatibility.md).
+//! in `Cargo.toml`, and give the new fields an engine version (docs/operate/upgrade.md).
 
 #[path = "routes.rs"]
 mod routes;

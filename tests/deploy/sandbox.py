@@ -76,7 +76,7 @@ def documented(text: str, beginning: str) -> list[str]:
 
 
 def manual() -> str:
-    return (REPOSITORY / "docs/deployment.md").read_text()
+    return (REPOSITORY / "docs/operate/deploy.md").read_text()
 
 
 @dataclass

@@ -1,4 +1,4 @@
-"""Generates filters from a seed. It leaves out the forms that docs/differences.md lists for filters."""
+"""Generates filters from a seed. It leaves out the forms that differences.md lists for filters."""
 
 import random
 

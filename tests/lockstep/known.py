@@ -25,8 +25,9 @@ KNOWN = [*LISTED, *known_newer.ALL, *known_false_alarms.ALL]
 
 
 def unlisted() -> list[str]:
-    """Returns the differences that claim a row in docs/differences.md and have none."""
-    page = (Path(__file__).resolve().parents[2] / "docs/differences.md").read_text()
+    """Returns the differences that claim a row in differences.md and have none."""
+    pages = ("docs/reference/differences.md", "tests/lockstep/differences.md")
+    page = "".join((Path(__file__).resolve().parents[2] / name).read_text() for name in pages)
     return [known.name for known in LISTED if f"\n| {known.name}" not in page]
 
 

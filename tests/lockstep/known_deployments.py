@@ -1,4 +1,4 @@
-"""How worker deployments differ on purpose. Each name begins a row in docs/differences.md."""
+"""How worker deployments differ on purpose. Each name begins a row in differences.md."""
 
 from functools import partial
 

@@ -1,4 +1,4 @@
-"""How Nexus operations differ on purpose. Each name begins a row in docs/differences.md."""
+"""How Nexus operations differ on purpose. Each name begins a row in differences.md."""
 
 from compare import Difference
 from scene import Known, Scene, Sort

@@ -1,4 +1,4 @@
-"""How resets differ on purpose. Each name begins a row in docs/differences.md."""
+"""How resets differ on purpose. Each name begins a row in differences.md."""
 
 import re
 from functools import partial

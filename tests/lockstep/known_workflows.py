@@ -1,4 +1,4 @@
-"""How workflows differ on purpose. Each name begins a row in docs/differences.md."""
+"""How workflows differ on purpose. Each name begins a row in differences.md."""
 
 import time
 from functools import partial

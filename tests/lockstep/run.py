@@ -147,7 +147,7 @@ def main() -> int:
     if not work:
         parser.error("nothing to play: give --seeds, --steps or --file")
     if missing := unlisted():
-        sys.exit(f"docs/differences.md has no row for {missing}; add the row, or remove the rule")
+        sys.exit(f"differences.md has no row for {missing}; add the row, or remove the rule")
     tester = Tester(args.left, args.right, args.area or [], bool(args.seeds))
     verdicts: list[Verdict] = []
     kinds: dict[str, list[tuple[str, Result]]] = {}

@@ -53,7 +53,7 @@ class Scene:
 
 
 class Sort(Enum):
-    LISTED = "listed difference"  # has a row in docs/differences.md
+    LISTED = "listed difference"  # has a row in differences.md
     NEWER = "change of Temporal 1.32"  # Steadfast follows 1.32, but the server on the left is 1.31.
     FALSE_ALARM = "false alarm"  # Temporal can differ from itself in this way.
 

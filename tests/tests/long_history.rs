@@ -42,7 +42,7 @@ const END: Duration = Duration::from_secs(900);
 /// Limit of a page in bytes: gRPC clients receive no more by default.
 const PAGE_BYTES_MAX: usize = 4 << 20;
 /// Limit of a node's resident memory. It holds the log's cache, overlays and tables (see
-/// `docs/performance.md`), but no histories.
+/// `docs/internals/benchmarks.md`), but no histories.
 const NODE_MIB_MAX: u64 = 700;
 const INPUT_BYTES: usize = 64;
 

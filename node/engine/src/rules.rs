@@ -1,6 +1,6 @@
 //! Rules of [`apply`](crate::apply()) that depend on the engine version. Older rules stay in the
 //! code, because replicas must agree on every entry, whichever program they run.
-//! `docs/compatibility.md` has the same table.
+//! `docs/operate/upgrade.md` has the same table.
 
 use crate::cron::ZoneData;
 use crate::id::WorkerVersion;

@@ -3,7 +3,7 @@
 //! The format number covers the layout of everything in the directory: log, state files and
 //! manifest. A directory keeps its format until the cluster's engine version is raised, so that
 //! users can go back until then. New fields of records and new kinds of records and mutations need
-//! no new format (`docs/compatibility.md`).
+//! no new format (`docs/operate/upgrade.md`).
 
 use serde::{Deserialize, Serialize};
 

@@ -28,8 +28,9 @@ use crate::{document, say, target_dir};
 use serde_json::Value;
 use std::path::Path;
 
-/// The document with the figures.
-const DOCUMENT: &str = "docs/performance.md";
+/// The page with the main table, and the page with all other tables.
+const PERFORMANCE: &str = "docs/concepts/performance.md";
+const DOCUMENT: &str = "docs/internals/benchmarks.md";
 const CIRCUMSTANCES: &str = "\
 Three nodes of `steadfast dev`, default configuration, every write synced to disk, \
 assertions and digest on.
@@ -179,7 +180,7 @@ fn run_rows(quick: bool) -> Result<(), String> {
     if quick {
         return Ok(());
     }
-    document::replace(DOCUMENT, "bench", &text)
+    document::replace(PERFORMANCE, "bench", &text)
 }
 
 fn add_row(table: &mut String, name: &str, report: &Value) {

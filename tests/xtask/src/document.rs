@@ -125,6 +125,7 @@ mod tests {
         };
         let mut pages: Vec<_> = folders
             .iter()
+            .chain(&below(&folders[1]))
             .chain(&below(&folders[3]))
             .flat_map(below)
             .collect();

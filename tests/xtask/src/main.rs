@@ -53,7 +53,7 @@ enum Command {
     Lint,
     /// Format the code and apply clippy's suggestions
     Fix,
-    /// Measure the build for packages on three nodes, and write docs/performance.md
+    /// Measure the build for packages on three nodes, and write docs/concepts/performance.md
     Bench(bench::BenchArgs),
     /// Disable the line that avoids each Raft pitfall, in a copy, and require that its test fails
     Pitfalls {
@@ -79,10 +79,10 @@ enum Command {
     /// Break real processes, disks and networks
     #[command(disable_help_flag = true)]
     Jepsen(Arguments),
-    /// Measure a cluster while something is broken, and write docs/adversity.md
+    /// Measure a cluster while something is broken, and write docs/internals/adversity.md
     #[command(disable_help_flag = true)]
     Adversity(Arguments),
-    /// Keep a cluster under load for an hour, and write docs/soak.md
+    /// Keep a cluster under load for an hour, and write docs/internals/soak.md
     #[command(disable_help_flag = true)]
     Soak(Arguments),
     /// Run an example of `examples/` on its own cluster

@@ -11,14 +11,14 @@ const FLAGS: [OwnFlag; 3] = [NO_BUILD, RELEASE, DIST];
 /// A shorter soak shows too little for the document.
 const SOAK_WRITTEN_FROM_MINUTES: u64 = 30;
 
-/// Keeps a cluster under load for long, and writes docs/soak.md.
+/// Keeps a cluster under load for long, and writes docs/internals/soak.md.
 pub(crate) fn soak(arguments: Arguments) -> Result<(), String> {
     let minutes = arguments.value("--minutes").map(str::parse::<u64>);
     let is_short = matches!(minutes, Some(Ok(minutes)) if minutes < SOAK_WRITTEN_FROM_MINUTES);
     run("soak", arguments, !is_short)
 }
 
-/// Measures a cluster in which something is broken, and writes docs/adversity.md.
+/// Measures a cluster in which something is broken, and writes docs/internals/adversity.md.
 pub(crate) fn adversity(arguments: Arguments) -> Result<(), String> {
     let is_whole = !arguments.has("--states");
     run("adversity", arguments, is_whole)
@@ -63,7 +63,7 @@ fn run(name: &str, mut arguments: Arguments, is_written: bool) -> Result<(), Str
     );
     say(&text);
     if is_written {
-        document::replace(&format!("docs/{name}.md"), name, &text)?;
+        document::replace(&format!("docs/internals/{name}.md"), name, &text)?;
     }
     match status.success() {
         true => Ok(()),

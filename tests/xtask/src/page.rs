@@ -18,7 +18,7 @@ pub(crate) struct CheckArgs {
     /// Use the program of the last build
     #[arg(long)]
     no_build: bool,
-    /// Write the README's screenshot, docs/page.png
+    /// Write the README's screenshot, docs/operate/web-page.png
     #[arg(long)]
     screenshot: bool,
     /// Write a picture of each view into this folder
@@ -47,7 +47,7 @@ pub(crate) fn check(args: &CheckArgs) -> Result<(), String> {
         return Err("tests/page has no such file; give its name without `.test.ts`".into());
     }
     let program = given.unwrap_or_else(|| target_dir().join("debug/steadfast"));
-    let screenshot = args.screenshot.then(|| root().join("docs/page.png"));
+    let screenshot = args.screenshot.then(|| root().join("docs/operate/web-page.png"));
     let mut command = Command::new("node");
     command
         .args(["--test", "--test-reporter=spec", "--test-concurrency=2"])

@@ -1,4 +1,4 @@
-//! `cargo xtask pitfalls`: proves that the tests in docs/raft-pitfalls.md notice the pitfalls.
+//! `cargo xtask pitfalls`: proves that the tests in docs/internals/raft-pitfalls.md notice the pitfalls.
 //!
 //! It works in a copy of the tracked files under the build directory. First all tests must pass.
 //! Then it disables the line that avoids each pitfall, one at a time, and its test must fail.

@@ -22,7 +22,7 @@ pub(crate) struct PlantArgs {
     /// Call the cluster under faults for this many simulated seconds
     #[arg(long, default_value_t = 60)]
     ticks: u64,
-    /// Write the table into docs/planted-bugs.md
+    /// Write the table into docs/internals/planted-bugs.md
     #[arg(long)]
     write: bool,
     /// Use the program of the last build
@@ -46,7 +46,7 @@ struct Caught {
 
 /// The beginning of the table in the document.
 const TABLE: &str = "| bug |";
-const DOCUMENT: &str = "docs/planted-bugs.md";
+const DOCUMENT: &str = "docs/internals/planted-bugs.md";
 
 /// Plants all bugs, and fails if the simulator misses one.
 pub(crate) fn run(args: &PlantArgs) -> Result<(), String> {

@@ -73,7 +73,7 @@ pub(crate) fn run(args: &ReleaseArgs) -> Result<(), String> {
     }
     keep(recording.path(), &name).map_err(words)?;
     say(&format!(
-        "{name} is recorded. Add its row to the releases in docs/compatibility.md."
+        "{name} is recorded. Add its row to the releases in docs/operate/upgrade.md."
     ));
     Ok(())
 }
@@ -107,7 +107,7 @@ mod tests {
 
     #[test]
     fn the_documented_releases_are_recorded_whole() {
-        let page = fs::read_to_string(root().join("docs/compatibility.md")).expect("the page");
+        let page = fs::read_to_string(root().join("docs/operate/upgrade.md")).expect("the page");
         let section = page
             .split("\n## ")
             .find(|part| part.starts_with("Releases"));

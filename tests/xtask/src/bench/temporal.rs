@@ -79,7 +79,7 @@ pub(super) fn run(quick: bool) -> Result<(), String> {
     let folder = if quick {
         target_dir()
     } else {
-        root().join("docs")
+        root().join("docs/internals")
     };
     let svg = plot::draw([0, 1].map(|side| (NAMES[side], points(&measured, side))));
     std::fs::write(folder.join(PLOT), svg).map_err(|error| format!("{PLOT}: {error}"))?;

@@ -5,7 +5,7 @@
 /// A line that avoids a pitfall, and its test.
 #[derive(Debug)]
 pub(super) struct Pitfall {
-    /// The pitfall's number in docs/raft-pitfalls.md.
+    /// The pitfall's number in docs/internals/raft-pitfalls.md.
     pub(super) number: u8,
     /// What the line does, for people.
     pub(super) line: &'static str,

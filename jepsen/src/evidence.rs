@@ -8,12 +8,12 @@ use std::collections::BTreeMap;
 use std::fmt;
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
-use steadfast::shard::View;
 use steadfast_engine::Tables;
 use steadfast_engine::read::history::{PAGE_BATCHES_MAX, forward};
 use steadfast_engine::read::{namespace, resolve};
 use steadfast_engine::tables::{Key, Record};
 use steadfast_proto::temporal::history::v1::{History, HistoryEvent};
+use steadfast_server::shard::View;
 
 /// A broken guarantee.
 #[derive(Debug, Clone, PartialEq, Eq)]

@@ -2,16 +2,19 @@
 
 pub mod backup;
 pub mod bench;
+#[doc(hidden)]
 pub mod certs;
 pub mod cluster;
 pub mod demo;
 pub mod dev;
 pub mod http_get;
 pub mod inspect;
+#[doc(hidden)]
 pub mod key;
 pub mod logging;
 pub mod proxy;
 mod released;
+#[doc(hidden)]
 pub mod remote;
 pub mod restore;
 pub mod server;
@@ -20,13 +23,13 @@ mod task_queue;
 
 pub use released::{Cli, Command};
 
-use crate::config::{self, ConfigError};
 use clap::{CommandFactory, FromArgMatches, Parser, Subcommand};
 use released::Both;
 use std::ffi::OsString;
 use std::io::Write;
 use std::process::ExitCode;
 use steadfast_raft::Watchdog;
+use steadfast_server::config::{self, ConfigError};
 
 /// The command line of `steadfast`.
 #[derive(Debug, Parser)]
@@ -47,6 +50,7 @@ struct Line {
 
 /// Returns the definition of all commands and options.
 #[must_use]
+#[doc(hidden)]
 pub fn command() -> clap::Command {
     Line::command()
 }
@@ -166,6 +170,7 @@ pub fn run(args: Vec<OsString>) -> ExitCode {
 
 /// Like [`run`], and `--version` names this commit.
 #[must_use]
+#[doc(hidden)]
 pub fn run_built_from(commit: &str, args: Vec<OsString>) -> ExitCode {
     if let Some(result) = start_dev::run_if_asked(&args) {
         return report_result(result);
@@ -203,7 +208,7 @@ pub fn run_built_from(commit: &str, args: Vec<OsString>) -> ExitCode {
         return report_result(Err(Failure::Usage(error)));
     }
     log_panics();
-    crate::open_files::raise_limit();
+    steadfast_server::open_files::raise_limit();
     report_result(match cli.command {
         Chosen::Dev(mut both) => {
             both.args.log_options = cli.global.log_options();
@@ -372,5 +377,75 @@ mod tests {
             assert!(!line.contains('\n'), "{line}");
             assert!(line.contains("--help"), "{line}");
         }
+    }
+
+    fn parse_with(file: &str, args: &[&str]) -> Result<clap::ArgMatches, String> {
+        let dir = tempfile::tempdir().unwrap();
+        let path = dir.path().join("steadfast.toml");
+        std::fs::write(&path, file).unwrap();
+        let mut all: Vec<OsString> = args.iter().map(OsString::from).collect();
+        all.push("--config".into());
+        all.push(path.into());
+        let command = config::with_file(command(), &all, None).map_err(|e| e.to_string())?;
+        command.try_get_matches_from(all).map_err(|e| e.to_string())
+    }
+
+    /// Each visible option has an environment variable with the name of its flag.
+    #[test]
+    fn each_option_has_its_environment_variable() {
+        fn walk(command: &clap::Command) {
+            for arg in command.get_arguments().filter(|arg| !arg.is_hide_set()) {
+                let Some(long) = arg.get_long() else { continue };
+                if matches!(long, "help" | "version") {
+                    continue;
+                }
+                let want = format!("STEADFAST_{}", long.replace('-', "_").to_uppercase());
+                let got = arg.get_env().map(|name| name.to_string_lossy().to_string());
+                assert_eq!(got, Some(want), "--{long} of {}", command.get_name());
+            }
+            let seen = command.get_subcommands();
+            seen.filter(|command| !command.is_hide_set()).for_each(walk);
+        }
+        walk(&command());
+        command().debug_assert();
+    }
+
+    #[test]
+    fn file_gives_values_and_flags_win() {
+        let file = "node-id = 7\ninitial-members = [\"7=a:1\", \"8=b:1\", \"9=c:1\"]\n";
+        let matches = parse_with(file, &["steadfast", "server"]).unwrap();
+        let server = matches.subcommand_matches("server").unwrap();
+        assert_eq!(server.get_one::<u64>("node_id"), Some(&7));
+        let members: Vec<&String> = server.get_many("initial_members").unwrap().collect();
+        assert_eq!(members, ["7=a:1", "8=b:1", "9=c:1"]);
+
+        let matches = parse_with(file, &["steadfast", "server", "--node-id", "8"]).unwrap();
+        let server = matches.subcommand_matches("server").unwrap();
+        assert_eq!(server.get_one::<u64>("node_id"), Some(&8));
+    }
+
+    #[test]
+    fn file_gives_booleans() {
+        let matches = parse_with("ephemeral = true\nnodes = 5\n", &["steadfast", "dev"]).unwrap();
+        let dev = matches.subcommand_matches("dev").unwrap();
+        assert!(dev.get_flag("ephemeral"));
+    }
+
+    #[test]
+    fn bad_files_are_one_clear_line() {
+        let error = parse_with("node-idd = 7\n", &["steadfast", "server"]).unwrap_err();
+        assert!(error.contains("no option is named `node-idd`"), "{error}");
+        let error = parse_with("[node-id]\na = 1\n", &["steadfast", "server"]).unwrap_err();
+        assert!(error.contains("`node-id` must be a string"), "{error}");
+        let error = parse_with("a = 1\nnode-id = = 7\n", &["steadfast", "server"]).unwrap_err();
+        assert!(error.contains("line 2"), "{error}");
+        let args = ["steadfast", "server", "--config", "/none/at/all"].map(OsString::from);
+        let error = config::with_file(command(), &args, None)
+            .unwrap_err()
+            .to_string();
+        assert!(
+            error.starts_with("cannot read the configuration file"),
+            "{error}"
+        );
     }
 }

@@ -1,38 +1,116 @@
-//! The node: clocks, connections and threads around the pure engine, and the commands of the binary.
+//! The command line of Steadfast (the feature `cli`), and the items of the server that were released.
 //!
-//! Reading order: [`node`] (start and stop), [`shard`] (proposals, apply, reads), `matching`,
-//! `timers`, `outbox`, [`queries`] (work that only the leader does), [`api`] (the gRPC services),
-//! [`access`] (keys and roles), `cli` (the commands, a feature), [`config`] (the options), [`http`] (health and metrics), [`restore`]
-//! (creates a new cluster from a backup).
+//! The server is the internal crate `steadfast-server`. This crate names each item that it takes from
+//! there, so that a new item does not become a promise. The test `public_paths` has the list, which
+//! must neither grow nor shrink. Hidden items stay only for the programs that already use them.
 
-pub mod access;
-pub mod api;
-mod batch;
+#[doc(hidden)]
+pub mod access {
+    pub use steadfast_server::access::{
+        Access, Audit, Grant, Jwt, JwtOptions, KeySource, Role, Security,
+    };
+
+    pub mod api_key {
+        pub use steadfast_server::access::api_key::{AdminKeys, Hash, from_random, hash, id_of};
+    }
+}
+
+pub mod api {
+    pub use steadfast_server::api::{
+        Admin, AdminError, BackupStream, MESSAGE_BYTES_MAX, SERVER_VERSION, ServeError, serve,
+        services,
+    };
+
+    pub mod admin {
+        pub use steadfast_server::api::admin::{Admin, AdminError, BackupStream};
+    }
+
+    #[doc(hidden)]
+    pub mod fuzz {
+        pub use steadfast_server::api::fuzz::{
+            grpc_frames, read_grpc_frame, read_request, read_route, read_timeout, read_token,
+            requests, routes, tokens,
+        };
+    }
+}
+
 #[cfg(feature = "cli")]
 pub mod cli;
-pub mod clock;
-pub mod config;
-pub mod dynamic_config;
-pub mod entropy;
-pub mod http;
-mod matching;
-mod nexus_tasks;
-pub mod node;
-mod open_files;
-mod outbox;
-pub mod outgoing;
-pub mod queries;
-mod readers;
-pub mod restore;
-pub mod shard;
-pub mod sizes;
-pub mod telemetry;
-#[cfg_attr(
-    not(feature = "cli"),
-    expect(dead_code, reason = "a command starts it")
-)]
-mod time_skipping;
-mod timers;
-pub mod updates;
-mod version_pollers;
-mod workers;
+
+pub mod clock {
+    #[doc(hidden)]
+    pub use steadfast_server::clock::VirtualClock;
+    pub use steadfast_server::clock::{Clock, ClusterTime, RealClock};
+}
+
+pub mod config {
+    pub use steadfast_server::config::{
+        ConfigError, FILE_BYTES_MAX, dynamic_config_value, host_and_port, initial_members,
+        member_addresses, peer_address, search_attribute, with_file,
+    };
+    #[doc(hidden)]
+    pub use steadfast_server::config::{check_cluster_name, memory_mib, read_text};
+}
+
+#[doc(hidden)]
+pub mod dynamic_config {
+    pub use steadfast_server::dynamic_config::ConfigFile;
+}
+
+pub mod entropy {
+    pub use steadfast_server::entropy::{Entropy, OsEntropy, SeededEntropy};
+}
+
+pub mod http {
+    pub use steadfast_server::http::{
+        Health, LeaderAnswer, LeaderProbe, OWN_ANSWER, StartPage, serve,
+    };
+}
+
+pub mod node {
+    #[doc(hidden)]
+    pub use steadfast_server::node::Environment as Seams;
+    pub use steadfast_server::node::{
+        Addresses, Environment, Node, NodeOptions, StartError, Threads,
+    };
+}
+
+#[doc(hidden)]
+pub mod outgoing {
+    pub use steadfast_server::outgoing::Outbound;
+}
+
+pub mod queries {
+    pub use steadfast_server::queries::{QueryAnswer, QueryError, QueryTask};
+}
+
+pub mod restore {
+    pub use steadfast_server::restore::{RestoreError, RestoreOptions, Restored, restore};
+    #[doc(hidden)]
+    pub use steadfast_server::restore::{SurvivorError, restore_from_data_dir};
+}
+
+pub mod shard {
+    pub use steadfast_server::shard::{
+        Class, Exchange, ForwardedPoll, LeaderLoad, Leadership, Machine, OpenPoll, Poll, Polled,
+        RaiseError, Seed, Shard, ShardLoops, ShardParts, StateRecord, Unavailable, View,
+    };
+    #[doc(hidden)]
+    pub use steadfast_server::shard::{LeaderLoad as Bustle, look_twice};
+}
+
+pub mod sizes {
+    pub use steadfast_server::sizes::Sizes;
+    #[doc(hidden)]
+    pub use steadfast_server::sizes::{DEFAULT_MEMORY_MIB, MEMORY_MIB_MAX, MEMORY_MIB_MIN};
+}
+
+pub mod telemetry {
+    pub use steadfast_server::telemetry::{Counter, Page, Telemetry};
+}
+
+pub mod updates {
+    #[doc(hidden)]
+    pub use steadfast_server::updates::WaitOutcome as Waited;
+    pub use steadfast_server::updates::{Updates, WaitOutcome, Waiter};
+}

@@ -1,4 +1,4 @@
-//! The binary. All code is in the library, so that tests can call it.
+//! The binary. The commands are in the library, so that tests can call them.
 
 use mimalloc::MiMalloc;
 use std::process::ExitCode;

@@ -2,8 +2,8 @@
 
 use parking_lot::{Mutex, MutexGuard};
 use std::time::Duration;
-use steadfast::clock::Clock;
 use steadfast_engine::Timestamp;
+use steadfast_server::clock::Clock;
 use tokio::time::Instant;
 
 /// A clock that can jump, or run too fast or too slow. Nodes read cluster time and workflow time-outs

@@ -5,8 +5,8 @@ use super::situation;
 use crate::evidence::{Evidence, FinalRun, Replica, Violation};
 use crate::workload::{self, Caller, Row};
 use std::time::Duration;
-use steadfast::shard::View;
 use steadfast_engine::check::check_state;
+use steadfast_server::shard::View;
 use tokio::time::Instant;
 
 /// All replicas must have applied the same entries within this time.

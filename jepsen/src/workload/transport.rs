@@ -5,8 +5,6 @@ use parking_lot::{Mutex, MutexGuard};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
-use steadfast::api;
-use steadfast::shard::Shard;
 use steadfast_net::Dialer;
 use steadfast_proto::temporal::operatorservice::v1 as operator;
 use steadfast_proto::temporal::operatorservice::v1::operator_service_client::OperatorServiceClient;
@@ -14,6 +12,8 @@ use steadfast_proto::temporal::operatorservice::v1::operator_service_server::Ope
 use steadfast_proto::temporal::workflowservice::v1 as wire;
 use steadfast_proto::temporal::workflowservice::v1::workflow_service_client::WorkflowServiceClient;
 use steadfast_proto::temporal::workflowservice::v1::workflow_service_server::WorkflowService;
+use steadfast_server::api;
+use steadfast_server::shard::Shard;
 use tonic::transport::Channel;
 use tonic::{Request, Response, Status};
 

@@ -102,8 +102,8 @@ pub enum Reply {
     },
 }
 
-/// A deterministic refusal of a request. `node/src/api/status.rs` maps each to a gRPC code and its
-/// details.
+/// A deterministic refusal of a request. `node/server/src/api/status.rs` maps each to a gRPC code
+/// and its details.
 #[derive(Debug, Clone, PartialEq, thiserror::Error, serde::Serialize, serde::Deserialize)]
 pub enum Refusal {
     /// INVALID_ARGUMENT.

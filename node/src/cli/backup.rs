@@ -8,8 +8,6 @@ pub(super) use series::refuse_series;
 use crate::cli::cluster::{Admin, ask_any, leader_of};
 use crate::cli::remote::RemoteArgs;
 use crate::cli::{Failure, Output, one_thread_runtime, released, say};
-use crate::config;
-use crate::restore::Progress;
 use origin::{Origin, SUMMARY, check_cluster, replace_file};
 use series::Keep;
 use std::collections::BTreeMap;
@@ -19,6 +17,8 @@ use std::time::Duration;
 use steadfast_proto::internal::admin::v1 as admin;
 use steadfast_proto::internal::admin::v1::backup_part::Part;
 use steadfast_sdk::client::ClientProfile;
+use steadfast_server::config;
+use steadfast_server::restore::Progress;
 use steadfast_storage::disk::RealDisk;
 use steadfast_storage::state::{Backup, BackupWriter, Manifest, StateError};
 use tokio::time::timeout;
@@ -71,6 +71,7 @@ pub(crate) struct MoreArgs {
 
 /// Options of `steadfast verify-backup`.
 #[derive(Debug, Clone, clap::Args)]
+#[doc(hidden)]
 pub struct VerifyArgs {
     /// The folder of one backup
     dir: PathBuf,
@@ -138,6 +139,7 @@ pub(super) fn run_with(args: &BackupArgs, more: &MoreArgs) -> Result<(), Failure
 }
 
 /// Reads a whole backup, and compares it with its checksums.
+#[doc(hidden)]
 pub fn verify(args: &VerifyArgs) -> Result<(), Failure> {
     refuse_series(&args.dir)?;
     let (files, bytes) = check(&args.dir)?;

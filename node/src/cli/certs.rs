@@ -1,6 +1,5 @@
 //! `steadfast certs`: makes the CAs, the certificates and an admin key for a cluster.
 
-use crate::access::api_key;
 use crate::cli::{Failure, say};
 use rcgen::{
     BasicConstraints, CertificateParams, DistinguishedName, DnType,
@@ -11,6 +10,7 @@ use std::io::{self, Write};
 use std::os::unix::fs::{DirBuilderExt, OpenOptionsExt};
 use std::path::{Path, PathBuf};
 use std::time::{Duration, SystemTime};
+use steadfast_server::access::api_key;
 
 const DAY: Duration = Duration::from_secs(24 * 3_600);
 const CA_DAYS: u32 = 3_650;
@@ -156,7 +156,7 @@ impl Ca {
             save(dir, &key, &pair.serialize_pem())?;
             save(dir, &certificate, &signed.pem())?;
         }
-        let read = |file: &str| crate::config::read_text(&dir.join(file));
+        let read = |file: &str| steadfast_server::config::read_text(&dir.join(file));
         if !dir.join(&key).exists() {
             let text = format!("{key} is missing; a renewal needs the key of the CA");
             return Err(Failure::Usage(text));

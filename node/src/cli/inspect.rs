@@ -4,13 +4,13 @@
 //! brings an outdated index up to date.
 
 use crate::cli::{Failure, Output, say};
-use crate::shard::{LogItem, decode_item};
 use std::collections::BTreeMap;
 use std::ops::Bound;
 use std::path::PathBuf;
 use std::sync::Arc;
 use steadfast_engine::mutation::Proposed;
 use steadfast_engine::tables::{Record, grouping};
+use steadfast_server::shard::{LogItem, decode_item};
 use steadfast_storage::codec;
 use steadfast_storage::directory::Directory;
 use steadfast_storage::disk::{Disk, RealDisk};

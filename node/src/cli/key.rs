@@ -1,13 +1,13 @@
 //! `steadfast key`: creates, lists and revokes the API keys of a cluster.
 
-use crate::access::{Grant, api_key};
 use crate::cli::cluster::{ask_any, change};
 use crate::cli::remote::{Admin, RemoteArgs, lacks_namespace};
 use crate::cli::{Failure, Output, complain, one_thread_runtime, say};
-use crate::config;
 use serde_json::{Value, json};
 use steadfast_proto::internal::admin::v1 as admin;
 use steadfast_sdk::client::Service;
+use steadfast_server::access::{Grant, api_key};
+use steadfast_server::config;
 
 const DAY_SECONDS: u32 = 24 * 3_600;
 

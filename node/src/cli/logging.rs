@@ -23,7 +23,7 @@ pub fn start(level: &str, format: Format, label: Option<u64>) -> Result<(), Stri
     // Internal messages of libraries do not help operators. openraft logs an orderly stop as an
     // error; the node itself logs real failures.
     let quiet = "openraft=off,h2=error,hyper=error,tonic=warn,tower=error,sled=error";
-    let filter = EnvFilter::try_new(format!("{quiet},{level}"))
+    let filter = EnvFilter::try_new(format!("{quiet},{}", with_server_modules(level)))
         .map_err(|error| format!("--log-level {level}: {error}; use for example `info`"))?;
     let terminal = io::stderr().is_terminal();
     let json = match format {
@@ -45,6 +45,17 @@ pub fn start(level: &str, format: Format, label: Option<u64>) -> Result<(), Stri
         builder.with_ansi(terminal).try_init()
     };
     started.map_err(|error| format!("cannot start logging: {error}"))
+}
+
+/// Lets a filter such as `steadfast::shard=debug` reach the server's crate. `steadfast=debug` needs
+/// no help, because a filter matches the beginning of a module's path.
+fn with_server_modules(level: &str) -> String {
+    let modules = level
+        .split(',')
+        .filter_map(|part| part.trim().strip_prefix("steadfast::"));
+    modules.fold(level.to_owned(), |all, module| {
+        format!("{all},steadfast_server::{module},steadfast_server::leader::{module}")
+    })
 }
 
 #[derive(Debug, Clone, Copy)]
@@ -89,6 +100,15 @@ fn with_label(labelled: Labelled, line: &[u8]) -> Vec<u8> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_filter_for_a_module_of_steadfast_reaches_the_server() {
+        let filter = with_server_modules("warn,steadfast::timers=debug");
+        let targets: tracing_subscriber::filter::Targets = filter.parse().unwrap();
+        let debug = |module| targets.would_enable(module, &tracing::Level::DEBUG);
+        assert!(debug("steadfast_server::leader::timers"));
+        assert!(!debug("steadfast_server::shard"));
+    }
 
     #[test]
     fn lines_say_whose_they_are() {

@@ -9,9 +9,9 @@ pub mod front;
 mod resets;
 
 use crate::cli::{Failure, one_thread_runtime, released, say, wait_for_stop_signal, watched};
-use crate::config;
 use backend::{Backend, Backends, Lane};
 use steadfast_net::Dialer;
+use steadfast_server::config;
 use tokio::net::TcpListener;
 use tokio_util::sync::CancellationToken;
 

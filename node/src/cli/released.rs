@@ -9,7 +9,7 @@ use super::{
 use clap::builder::{OsStringValueParser, TypedValueParser};
 use std::path::{Path, PathBuf};
 
-/// The command line of version 0.1.0. [`command`](super::command) has all commands and options.
+/// The command line of version 0.1.0. The program has more commands and options.
 #[derive(Debug, clap::Parser)]
 #[command(name = "steadfast", version)]
 pub struct Cli {

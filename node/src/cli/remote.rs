@@ -3,7 +3,6 @@
 
 use crate::cli::Failure;
 use crate::cli::cluster::ASK_LIMIT;
-use crate::config;
 use std::path::PathBuf;
 use std::time::Duration;
 use steadfast_net::Dialer;
@@ -11,6 +10,7 @@ use steadfast_net::http_get::HttpConnection;
 use steadfast_proto::internal::admin::v1::admin_service_client::AdminServiceClient;
 use steadfast_proto::temporal::workflowservice::v1::DescribeNamespaceRequest;
 use steadfast_sdk::client::{ClientProfile, ConnectOptions, Measured, Pem, Service};
+use steadfast_server::config;
 
 /// Options of each command that connects to a cluster.
 #[derive(Debug, Clone, Default, clap::Args)]

@@ -5,14 +5,14 @@ mod start_command;
 
 use crate::cli::server::host_with_port_of;
 use crate::cli::{Failure, Output, backup, released, say};
-use crate::config::{self, ConfigError};
-use crate::node::Environment;
-use crate::restore::{RestoreOptions, Restored, restore, restore_from_data_dir};
 use start_command::start_command;
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
 use steadfast_engine::ENGINE_VERSION;
 use steadfast_raft::Peer;
+use steadfast_server::config::{self, ConfigError};
+use steadfast_server::node::Environment;
+use steadfast_server::restore::{RestoreOptions, Restored, restore, restore_from_data_dir};
 use steadfast_storage::directory::IDENTITY;
 
 /// The addresses on which a node listens by default.

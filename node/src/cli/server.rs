@@ -8,17 +8,17 @@ mod stall;
 pub(crate) use security::ClientCertificates;
 
 use crate::cli::{Failure, released, wait_for_stop_signal};
-use crate::config::{self, ConfigError};
-use crate::dynamic_config::ConfigFile;
-use crate::node::{Environment, Node, NodeOptions};
-use crate::shard::Seed;
-use crate::sizes::{DEFAULT_MEMORY_MIB, Sizes};
 use security::SecurityArgs;
 use std::collections::BTreeMap;
 use std::path::PathBuf;
 use std::time::Duration;
 use steadfast_engine::{NEWEST_ENGINE_VERSION, OLDEST_ENGINE_VERSION};
 use steadfast_raft::{DEFAULT_HEARTBEAT_MS, HEARTBEAT_MS, Timing, Watchdog};
+use steadfast_server::config::{self, ConfigError};
+use steadfast_server::dynamic_config::ConfigFile;
+use steadfast_server::node::{Environment, Node, NodeOptions};
+use steadfast_server::shard::Seed;
+use steadfast_server::sizes::{DEFAULT_MEMORY_MIB, Sizes};
 use tokio::signal::unix::{SignalKind, signal};
 use tokio::time::timeout;
 use tokio_util::task::AbortOnDropHandle;
@@ -302,7 +302,7 @@ pub(super) fn run_with(args: ServerArgs, more: MoreArgs) -> Result<(), Failure> 
             "listens beyond this machine {exposure}"
         );
     }
-    let runtime = crate::node::runtime("steadfast", api_threads()?)
+    let runtime = steadfast_server::node::runtime("steadfast", api_threads()?)
         .map_err(|error| Failure::failed(format!("cannot start the async runtime: {error}")))?;
     let sizes = Sizes::of_memory(more.memory_mib);
     let result = runtime.block_on(serve(args, sizes, identity, files, audit_watchdog));

@@ -6,10 +6,6 @@ mod flags;
 mod set_up;
 
 use super::{Failure, ParseError, convert_clap_error, logging, say, wait_for_stop_signal};
-use crate::access::Security;
-use crate::clock::{Clock, RealClock, VirtualClock};
-use crate::node::{Environment, Node, NodeOptions, Threads};
-use crate::time_skipping::TimeSkipping;
 use flags::Flags;
 use futures::FutureExt;
 use std::ffi::OsString;
@@ -17,6 +13,10 @@ use std::io::Read;
 use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
+use steadfast_server::access::Security;
+use steadfast_server::clock::{Clock, RealClock, VirtualClock};
+use steadfast_server::node::{Environment, Node, NodeOptions, Threads};
+use steadfast_server::time_skipping;
 use steadfast_storage::disk::RealDisk;
 use tokio::runtime::Builder;
 use tokio::time::timeout;
@@ -49,7 +49,7 @@ fn run(flags: &Flags) -> Result<(), Failure> {
     let filter = format!("{level},steadfast_raft::reach_log=off");
     logging::start(&filter, format, None).map_err(Failure::Usage)?;
     super::log_panics();
-    crate::open_files::raise_limit();
+    steadfast_server::open_files::raise_limit();
     // Huge pages would cost each test some 60 MiB, and the time to clear them.
     rustix::thread::disable_transparent_huge_pages(true).ok();
     for flag in &flags.ignored {
@@ -156,7 +156,7 @@ async fn start(flags: &Flags) -> Result<Node, Failure> {
     }
     set_up::run(&node, flags).await?;
     if let Some(clock) = virtual_clock {
-        node.shard().skip_time(TimeSkipping::new(clock));
+        time_skipping::start(node.shard(), clock);
     }
     for listener in aliases {
         let served = alias::serve(listener, node.addresses().http.clone());

@@ -2,12 +2,12 @@
 
 use crate::cli::remote::{self, Admin, RemoteArgs};
 use crate::cli::{Failure, Output, complain, one_thread_runtime, say};
-use crate::config;
 use serde_json::{Value, json};
 use std::time::Duration;
 use steadfast_proto::internal::admin::v1::{
     ListTaskQueuesRequest, StatusRequest, TaskQueueSummary,
 };
+use steadfast_server::config;
 use tokio::time::timeout;
 use tonic::{Code, Status};
 

@@ -1,8 +1,8 @@
 //! Errors of a test's cluster.
 
 use std::io;
-use steadfast::node::StartError;
 use steadfast_sdk::ClientError;
+use steadfast_server::node::StartError;
 
 /// A test's cluster failed.
 #[derive(Debug, thiserror::Error)]

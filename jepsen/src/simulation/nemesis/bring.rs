@@ -4,7 +4,7 @@ use super::{Ailment, Fault, Nemesis};
 use rand::Rng;
 use rand::seq::IndexedRandom;
 use std::time::Duration;
-use steadfast::shard::Shard;
+use steadfast_server::shard::Shard;
 use steadfast_storage::disk::CrashLoss;
 use tokio::time::Instant;
 

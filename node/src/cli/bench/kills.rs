@@ -2,7 +2,6 @@
 
 use crate::cli::dev::file::{DevFile, DevNode};
 use crate::cli::{Failure, http_get};
-use crate::http::LeaderAnswer;
 use rustix::process::{Pid, Signal, kill_process};
 use std::path::Path;
 use std::time::Duration;
@@ -10,6 +9,7 @@ use steadfast_proto::temporal::common::v1::WorkflowType;
 use steadfast_proto::temporal::taskqueue::v1::TaskQueue;
 use steadfast_proto::temporal::workflowservice::v1 as wire;
 use steadfast_sdk::RawClient;
+use steadfast_server::http::LeaderAnswer;
 use tokio::time::{Instant, sleep, timeout};
 use uuid::Uuid;
 

@@ -4,7 +4,7 @@ use super::ConfigAction;
 use super::quarantine::QuarantineAction;
 use crate::cli::Output;
 use crate::cli::remote::RemoteArgs;
-use crate::config;
+use steadfast_server::config;
 
 const SHARED_OPTIONS: &str = "Options of all cluster commands";
 

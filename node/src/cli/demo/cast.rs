@@ -2,12 +2,12 @@
 
 use crate::cli::dev::file::{self, DevFile, DevNode};
 use crate::cli::{Failure, http_get};
-use crate::http::LeaderAnswer;
 use rustix::process::{Pid, Signal, kill_process};
 use std::fs::File;
 use std::path::{Path, PathBuf};
 use std::process::Stdio;
 use std::time::Duration;
+use steadfast_server::http::LeaderAnswer;
 use tokio::process::{Child, Command};
 
 /// Limits one request to a node. The caller retries.

@@ -43,6 +43,9 @@ pub struct ChildSpec {
     pub log: Option<PathBuf>,
 }
 
+#[doc(hidden)]
+pub use ChildEvent as Happened;
+
 /// An event of a node's process.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum ChildEvent {

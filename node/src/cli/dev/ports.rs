@@ -30,6 +30,9 @@ pub struct NodePorts {
     pub http: u16,
 }
 
+#[doc(hidden)]
+pub use choose_ports as settle;
+
 /// Returns the ports of a data directory's nodes: those of its first run, if there was one. A new
 /// directory gets the usual ports, or free ones when `free` is set or a usual port is taken. Fails
 /// when a stored port is taken.

@@ -76,7 +76,7 @@ impl SecureArgs {
         secured.client.tls = Some(tls);
         if self.access_control {
             let file = dir.join("admin-key");
-            secured.client.api_key = Some(first_line(&crate::config::read_text(&file)?));
+            secured.client.api_key = Some(first_line(&steadfast_server::config::read_text(&file)?));
             let options = [
                 "--access-control".to_owned(),
                 format!("--admin-key-file={}", file.display()),

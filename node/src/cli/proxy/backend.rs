@@ -2,7 +2,6 @@
 
 use super::resets::{PATIENCE_MAX, PATIENCE_MIN, Resets};
 use crate::cli::http_get::HttpConnection;
-use crate::http::LeaderAnswer;
 use parking_lot::Mutex;
 use std::io;
 use std::sync::Arc;
@@ -10,6 +9,7 @@ use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::time::Duration;
 use steadfast_net::Dialer;
 use steadfast_raft::Watchdog;
+use steadfast_server::http::LeaderAnswer;
 use tokio::sync::watch;
 use tokio::time::{Instant, sleep_until, timeout};
 use tokio_util::sync::CancellationToken;

@@ -1,12 +1,12 @@
 //! Accepts connections and forwards their bytes.
 
 use crate::cli::proxy::backend::{Backends, Lane};
-use crate::open_files;
 use socket2::{SockRef, TcpKeepalive};
 use std::sync::Arc;
 use std::time::Duration;
 use steadfast_net::{Connection, Listener};
 use steadfast_raft::Watchdog;
+use steadfast_server::open_files;
 use tokio::io::copy_bidirectional_with_sizes;
 use tokio::net::{TcpListener, TcpStream};
 use tokio::time::{Instant, timeout, timeout_at};

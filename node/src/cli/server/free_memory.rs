@@ -1,8 +1,8 @@
 //! Returns freed memory to the system. mimalloc does that a second after the memory was freed, but
 //! only when it frees one of its pages. An idle node frees none, and would keep whole overlays.
 
-use crate::shard::Shard;
 use std::time::Duration;
+use steadfast_server::shard::Shard;
 use tokio_util::task::AbortOnDropHandle;
 
 const INTERVAL: Duration = Duration::from_secs(1);

@@ -1,12 +1,12 @@
 //! Reads a node's files again: certificates, admin keys, keys of JWTs and dynamic configuration.
 //! It polls, because Kubernetes replaces a link, which a watch of the file would not see.
 
-use crate::access::Security;
-use crate::dynamic_config::ConfigFile;
-use crate::shard::Shard;
 use std::collections::BTreeMap;
 use std::time::Duration;
 use steadfast_net::Tls;
+use steadfast_server::access::Security;
+use steadfast_server::dynamic_config::ConfigFile;
+use steadfast_server::shard::Shard;
 use tokio::signal::unix::Signal;
 use tokio::time::timeout;
 

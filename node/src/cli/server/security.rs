@@ -1,13 +1,13 @@
 //! The options of `steadfast server` for TLS, access control and the audit log.
 
-use crate::access::api_key::AdminKeys;
-use crate::access::{Access, Audit, Jwt, JwtOptions, KeySource, Security};
 use crate::cli::Failure;
 use regex_lite::Regex;
 use std::path::PathBuf;
 use std::sync::Arc;
 use steadfast_net::{ClientAuth, KeyFiles, Plaintext, Tls, TlsFiles};
 use steadfast_raft::Watchdog;
+use steadfast_server::access::api_key::AdminKeys;
+use steadfast_server::access::{Access, Audit, Jwt, JwtOptions, KeySource, Security};
 
 /// Whether clients need a certificate.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, clap::ValueEnum)]
@@ -106,7 +106,7 @@ pub(super) struct SecurityArgs {
     /// Also serve the web page and the HTTP API under these names; `*.NAME` covers all below NAME.
     /// Not needed with --access-control
     #[arg(long, env = "STEADFAST_HTTP_ALLOWED_HOSTS", value_delimiter = ',', value_name = "NAME",
-          value_parser = crate::http::host_pattern)]
+          value_parser = steadfast_server::http::host_pattern)]
     http_allowed_hosts: Vec<String>,
     /// Serve only health checks and metrics at the HTTP port, without the web page and the HTTP API
     #[arg(long, env = "STEADFAST_HTTP_MONITORING_ONLY")]
@@ -141,13 +141,11 @@ impl SecurityArgs {
             })
         });
         let audit = audit.transpose()?;
-        Ok(Security {
-            tls,
-            access,
-            audit,
-            http_allowed_hosts: self.http_allowed_hosts.clone(),
-            http_monitoring_only: self.http_monitoring_only,
-        })
+        let mut security = Security::default();
+        (security.tls, security.access, security.audit) = (tls, access, audit);
+        security.http_allowed_hosts = self.http_allowed_hosts.clone();
+        security.http_monitoring_only = self.http_monitoring_only;
+        Ok(security)
     }
 
     fn tls_files(&self) -> Result<Option<TlsFiles>, Failure> {

@@ -2,11 +2,11 @@
 //! the whole cluster would answer nothing.
 
 use crate::cli::complain;
-use crate::shard::Shard;
 use std::io;
 use std::sync::mpsc::{Receiver, RecvTimeoutError, channel};
 use std::time::Duration;
 use steadfast_engine::Tables;
+use steadfast_server::shard::Shard;
 use tokio_util::task::AbortOnDropHandle;
 
 const PROBE_INTERVAL: Duration = Duration::from_secs(1);

@@ -13,7 +13,7 @@ const CONNECTIONS_MAX: u64 = 256;
 
 pub(super) async fn listen(address: SocketAddr) -> Result<Listener, Failure> {
     let socket = TcpListener::bind(address).await.map_err(|source| {
-        Failure::failed(crate::node::StartError::Listen {
+        Failure::failed(steadfast_server::node::StartError::Listen {
             what: "HTTP",
             address: address.to_string(),
             source,

@@ -2,11 +2,11 @@
 //! and files for a real server do not reach the server of a test.
 
 use crate::cli::logging::Format;
-use crate::config;
 use clap::{ArgAction, Parser};
 use std::ffi::OsString;
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::path::PathBuf;
+use steadfast_server::config;
 
 /// The default port of the page lies this far above that of gRPC.
 const UI_PORT_DISTANCE: u16 = 1_000;

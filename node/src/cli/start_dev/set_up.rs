@@ -2,10 +2,7 @@
 //! existing data, and a wrong value ends the start.
 
 use super::flags::Flags;
-use crate::api;
 use crate::cli::Failure;
-use crate::node::Node;
-use crate::shard::Class;
 use std::collections::{BTreeMap, BTreeSet};
 use steadfast_engine::Mutation;
 use steadfast_engine::limits::is_used;
@@ -15,6 +12,9 @@ use steadfast_proto::temporal::operatorservice::v1::AddSearchAttributesRequest;
 use steadfast_proto::temporal::operatorservice::v1::operator_service_server::OperatorService;
 use steadfast_proto::temporal::workflowservice::v1::RegisterNamespaceRequest;
 use steadfast_proto::temporal::workflowservice::v1::workflow_service_server::WorkflowService;
+use steadfast_server::api;
+use steadfast_server::node::Node;
+use steadfast_server::shard::Class;
 use tonic::{Request, Status};
 
 /// The SDKs always pass these keys. The node does what they ask for without them.

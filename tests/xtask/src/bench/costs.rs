@@ -10,7 +10,7 @@ use std::process::{Command, Stdio};
 /// The name of each run, and the function below which it counts. The node runs on the main thread of
 /// the benchmark, and the client on another.
 const SCOPES: [(&str, &str); 2] = [
-    ("apply", "<steadfast::shard::apply::Machine as *>::apply"),
+    ("apply", "<steadfast*::shard::apply::Machine as *>::apply"),
     ("call", "main"),
 ];
 /// Callgrind writes a file at the end of each phase, with a line for each instruction.

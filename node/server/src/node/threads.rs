@@ -62,7 +62,7 @@ pub(super) fn run_keeper(
     unexpected_cfgs,
     reason = "the flag of tokio, which `.cargo/config.toml` sets"
 )]
-pub(crate) fn runtime(name: &str, threads: usize) -> io::Result<Runtime> {
+pub fn runtime(name: &str, threads: usize) -> io::Result<Runtime> {
     let mut builder = Builder::new_multi_thread();
     // Runs tasks in the order in which they were woken. Otherwise a connection runs after each
     // answer, and writes it alone. With more threads, each such task would wake another thread.

@@ -48,8 +48,7 @@ pub use apply::Machine;
 pub use embedded::{LeaderLoad, look_twice};
 pub use exchange::Exchange;
 pub use forwarded::ForwardedPoll;
-#[cfg(feature = "cli")]
-pub(crate) use item::{LogItem, decode as decode_item};
+pub use item::{LogItem, decode as decode_item};
 pub(crate) use office::Office;
 pub use parts::{Seed, ShardParts};
 pub(crate) use poll::Found;

@@ -8,7 +8,7 @@ const INTERVAL: Duration = Duration::from_secs(2);
 
 /// Counts the bytes of one long step.
 #[derive(Debug)]
-pub(crate) struct Progress {
+pub struct Progress {
     step: &'static str,
     done_bytes: u64,
     total_bytes: u64,
@@ -16,7 +16,7 @@ pub(crate) struct Progress {
 }
 
 impl Progress {
-    pub(crate) fn new(step: &'static str, total_bytes: u64) -> Self {
+    pub fn new(step: &'static str, total_bytes: u64) -> Self {
         Self {
             step,
             done_bytes: 0,
@@ -26,7 +26,7 @@ impl Progress {
     }
 
     /// Counts bytes, and logs a line if one is due.
-    pub(crate) fn add(&mut self, bytes: u64) {
+    pub fn add(&mut self, bytes: u64) {
         if let Some(line) = self.count(bytes, Instant::now()) {
             tracing::info!("{line}");
         }

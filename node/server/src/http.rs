@@ -6,8 +6,7 @@ mod other_sites;
 mod web;
 
 pub use leader_probe::LeaderProbe;
-#[cfg(feature = "cli")]
-pub(crate) use other_sites::host_pattern;
+pub use other_sites::host_pattern;
 pub use web::StartPage;
 pub(crate) use web::Web;
 

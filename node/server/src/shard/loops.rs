@@ -27,8 +27,9 @@ impl Core {
 }
 
 impl Shard {
-    /// See [`Core::beat`].
-    pub(crate) fn beat(&self, interval: Duration) -> Sleep {
+    /// See `Core::beat`.
+    #[doc(hidden)]
+    pub fn beat(&self, interval: Duration) -> Sleep {
         self.core.beat(interval)
     }
 

@@ -324,20 +324,8 @@ pub fn search_attribute(text: &str) -> Result<(String, i32), String> {
 }
 
 #[cfg(test)]
-#[cfg(feature = "cli")]
 mod tests {
     use super::*;
-
-    fn parse(file: &str, args: &[&str]) -> Result<clap::ArgMatches, String> {
-        let dir = tempfile::tempdir().unwrap();
-        let path = dir.path().join("steadfast.toml");
-        std::fs::write(&path, file).unwrap();
-        let mut all: Vec<OsString> = args.iter().map(OsString::from).collect();
-        all.push("--config".into());
-        all.push(path.into());
-        let command = with_file(crate::cli::command(), &all, None).map_err(|e| e.to_string())?;
-        command.try_get_matches_from(all).map_err(|e| e.to_string())
-    }
 
     #[test]
     fn a_file_is_read_as_editors_save_it() {
@@ -360,65 +348,6 @@ mod tests {
         // UTF-16 without a mark, Latin-1.
         assert_eq!(text_of(b"p\0o\0".to_vec()), None);
         assert_eq!(text_of(b"name = \"caf\xe9\"".to_vec()), None);
-    }
-
-    /// Each visible option has an environment variable with the name of its flag.
-    #[test]
-    fn each_option_has_its_environment_variable() {
-        fn walk(command: &clap::Command) {
-            for arg in command.get_arguments().filter(|arg| !arg.is_hide_set()) {
-                let Some(long) = arg.get_long() else { continue };
-                if matches!(long, "help" | "version") {
-                    continue;
-                }
-                let want = format!("STEADFAST_{}", long.replace('-', "_").to_uppercase());
-                let got = arg.get_env().map(|name| name.to_string_lossy().to_string());
-                assert_eq!(got, Some(want), "--{long} of {}", command.get_name());
-            }
-            let seen = command.get_subcommands();
-            seen.filter(|command| !command.is_hide_set()).for_each(walk);
-        }
-        walk(&crate::cli::command());
-        crate::cli::command().debug_assert();
-    }
-
-    #[test]
-    fn file_gives_values_and_flags_win() {
-        let file = "node-id = 7\ninitial-members = [\"7=a:1\", \"8=b:1\", \"9=c:1\"]\n";
-        let matches = parse(file, &["steadfast", "server"]).unwrap();
-        let server = matches.subcommand_matches("server").unwrap();
-        assert_eq!(server.get_one::<u64>("node_id"), Some(&7));
-        let members: Vec<&String> = server.get_many("initial_members").unwrap().collect();
-        assert_eq!(members, ["7=a:1", "8=b:1", "9=c:1"]);
-
-        let matches = parse(file, &["steadfast", "server", "--node-id", "8"]).unwrap();
-        let server = matches.subcommand_matches("server").unwrap();
-        assert_eq!(server.get_one::<u64>("node_id"), Some(&8));
-    }
-
-    #[test]
-    fn file_gives_booleans() {
-        let matches = parse("ephemeral = true\nnodes = 5\n", &["steadfast", "dev"]).unwrap();
-        let dev = matches.subcommand_matches("dev").unwrap();
-        assert!(dev.get_flag("ephemeral"));
-    }
-
-    #[test]
-    fn bad_files_are_one_clear_line() {
-        let error = parse("node-idd = 7\n", &["steadfast", "server"]).unwrap_err();
-        assert!(error.contains("no option is named `node-idd`"), "{error}");
-        let error = parse("[node-id]\na = 1\n", &["steadfast", "server"]).unwrap_err();
-        assert!(error.contains("`node-id` must be a string"), "{error}");
-        let error = parse("a = 1\nnode-id = = 7\n", &["steadfast", "server"]).unwrap_err();
-        assert!(error.contains("line 2"), "{error}");
-        let args = ["steadfast", "server", "--config", "/none/at/all"].map(OsString::from);
-        let error = with_file(crate::cli::command(), &args, None)
-            .unwrap_err()
-            .to_string();
-        assert!(
-            error.starts_with("cannot read the configuration file"),
-            "{error}"
-        );
     }
 
     #[test]

@@ -32,7 +32,7 @@ use steadfast_storage::directory::{Directory, DirectoryError, Identity};
 use steadfast_storage::disk::{Disk, RealDisk};
 use steadfast_storage::log::{Log, LogError};
 use steadfast_storage::state::{IndexFactory, SledIndexFactory, StateError, StateStore};
-pub(crate) use threads::runtime;
+pub use threads::runtime;
 use threads::{run_keeper, run_writer};
 use tokio::net::TcpListener;
 use tokio::runtime::{Handle, Runtime};
@@ -236,7 +236,8 @@ impl Node {
         clippy::too_many_lines,
         reason = "the order of the start, to be read top to bottom"
     )]
-    pub(crate) async fn start_closed(
+    #[doc(hidden)]
+    pub async fn start_closed(
         options: NodeOptions,
         mut environment: Environment,
         security: Security,

@@ -49,8 +49,7 @@ fn name_of(authority: &str) -> Option<String> {
 }
 
 /// Parses one value of `--http-allowed-hosts`.
-#[cfg(any(feature = "cli", test))]
-pub(crate) fn host_pattern(text: &str) -> Result<String, String> {
+pub fn host_pattern(text: &str) -> Result<String, String> {
     let pattern = text.trim().trim_end_matches('.').to_ascii_lowercase();
     let name = pattern.strip_prefix("*.").unwrap_or(&pattern);
     let is_plain = |letter: char| letter.is_ascii_alphanumeric() || "-_.".contains(letter);

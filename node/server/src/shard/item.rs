@@ -18,7 +18,7 @@ const ITEM_BYTES: u64 = MAX_PROPOSAL_BYTES as u64 - 1;
 
 /// The content of a log entry.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
-pub(crate) enum LogItem {
+pub enum LogItem {
     /// Mutations, applied one after another.
     Batch(Vec<Proposed>),
     /// Makes all replicas freeze their overlay at this entry.
@@ -70,7 +70,7 @@ pub(super) fn encode_mark() -> Result<Vec<u8>, EncodeError> {
     codec::encode(&LogItem::Mark, ITEM_BYTES)
 }
 
-pub(crate) fn decode(bytes: &[u8]) -> Result<LogItem, DecodeError> {
+pub fn decode(bytes: &[u8]) -> Result<LogItem, DecodeError> {
     codec::decode(bytes, ITEM_BYTES)
 }
 

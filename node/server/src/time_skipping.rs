@@ -2,11 +2,11 @@
 //! jumps to the next due time when nothing holds it:
 //!
 //! * A *lock* holds it. There is one at the start; an SDK removes it while a test waits for a result.
-//! * A task holds it, see [`work`].
+//! * A task holds it, see `work`.
 //! * A *sleep* lifts one lock until the clock has advanced by its duration. A sleep that no lock needs
 //!   lifts the hold of one activity that began before it, because test activities sleep in this way.
 //!
-//! The node and [`TimeSkipping::run`] must share one thread.
+//! The node and the task of [`start`] must share one thread.
 
 mod work;
 
@@ -70,6 +70,19 @@ struct Sleep {
     until: Timestamp,
     /// Dropping it ends the sleep. It is closed when the caller has left.
     ends: oneshot::Sender<()>,
+}
+
+/// Makes a node answer Temporal's TestService, and starts the task that moves its clock.
+pub fn start(shard: &Shard, clock: Arc<VirtualClock>) {
+    shard.set_time_skipping(TimeSkipping::new(clock));
+    let (watchdog, shard) = (shard.watchdog(), shard.clone());
+    watchdog.task("time skipping", async move {
+        if let Some(skipping) = shard.time_skipping() {
+            let moves = shard.polls_end().run_until_cancelled(skipping.run(&shard));
+            let moved = moves.await.transpose().map(drop);
+            shard.watchdog().fail_on_error(moved);
+        }
+    });
 }
 
 impl TimeSkipping {

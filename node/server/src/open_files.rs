@@ -21,8 +21,7 @@ const RAFT_CONNECTIONS_MIN: u64 = 24;
 const HTTP_CONNECTIONS_MIN: u64 = 8;
 
 /// Raises the soft limit of this process to its hard limit. The usual soft limit is only 1,024.
-#[cfg(feature = "cli")]
-pub(crate) fn raise_limit() {
+pub fn raise_limit() {
     let mut limits = getrlimit(Resource::Nofile);
     let wanted = limits.maximum.unwrap_or(FILES_MAX).min(FILES_MAX);
     if limit() < wanted {
@@ -34,7 +33,7 @@ pub(crate) fn raise_limit() {
 }
 
 /// Returns how many files this process may have open.
-pub(crate) fn limit() -> u64 {
+pub fn limit() -> u64 {
     getrlimit(Resource::Nofile).current.unwrap_or(FILES_MAX)
 }
 

@@ -1,4 +1,4 @@
-//! All metrics, with their kinds, labels and meanings. `docs/metrics.md` is made from this list.
+//! All metrics, with their kinds, labels and meanings. `docs/reference/metrics.md` is made from this list.
 
 use prometheus::{Histogram, HistogramOpts, HistogramVec, IntCounterVec, IntGaugeVec, Opts};
 
@@ -222,11 +222,11 @@ mod tests {
                 metric.name, metric.help
             )
         };
-        let (text, _) = include_str!("../../../docs/metrics.md")
+        let (text, _) = include_str!("../../../../docs/reference/metrics.md")
             .split_once(HEAD)
             .unwrap();
         let page = [text, HEAD, &CATALOG.iter().map(row).collect::<String>()].concat();
-        expect_test::expect_file!["../../../docs/metrics.md"].assert_eq(&page);
+        expect_test::expect_file!["../../../../docs/reference/metrics.md"].assert_eq(&page);
     }
 
     #[test]

@@ -7,7 +7,7 @@
 mod progress;
 mod survivor;
 
-pub(crate) use progress::Progress;
+pub use progress::Progress;
 pub use survivor::{SurvivorError, restore_from_data_dir};
 
 use crate::entropy::Entropy;

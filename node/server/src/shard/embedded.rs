@@ -111,20 +111,9 @@ impl Shard {
         drop(self.core.serves.subscribe().wait_for(|it| *it).await);
     }
 
-    /// Makes this node answer Temporal's TestService, and starts the task that moves its clock.
-    #[cfg(feature = "cli")]
-    pub(crate) fn skip_time(&self, skipping: TimeSkipping) {
+    pub(crate) fn set_time_skipping(&self, skipping: TimeSkipping) {
         let is_first = self.core.time_skipping.set(skipping).is_ok();
         assert!(is_first, "a node has one clock");
-        let shard = self.clone();
-        self.watchdog().task("time skipping", async move {
-            if let Some(skipping) = shard.time_skipping() {
-                let moves = shard.polls_end().run_until_cancelled(skipping.run(&shard));
-                shard
-                    .watchdog()
-                    .fail_on_error(moves.await.transpose().map(drop));
-            }
-        });
     }
 
     pub(crate) fn time_skipping(&self) -> Option<&TimeSkipping> {

@@ -7,6 +7,9 @@ use std::path::{Path, PathBuf};
 const PROGRAMS: &str = "steadfast temporal cargo docker podman systemctl journalctl apt apt-get dpkg \
     sudo curl grpcurl git pip python python3 node npm npx micromamba ulimit GET";
 
+/// Below this line, a page repeats the help of the program, which only names commands.
+const GENERATED: &str = "<!-- generated -->";
+
 fn root() -> &'static Path {
     Path::new(env!("CARGO_MANIFEST_DIR")).parent().unwrap()
 }
@@ -60,7 +63,7 @@ pub(crate) fn commands() -> Vec<String> {
 
 fn commands_in(page: &str) -> Vec<String> {
     let (mut found, mut language) = (Vec::new(), None);
-    for line in page.lines() {
+    for line in page.lines().take_while(|line| *line != GENERATED) {
         match (line.trim_start().strip_prefix("```"), language) {
             (Some(begins), None) => language = Some(begins),
             (Some(_), Some(_)) => language = None,

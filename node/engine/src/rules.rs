@@ -32,6 +32,8 @@ macro_rules! rules {
     };
 }
 
+// A released engine version is frozen, and a test holds that. Version 3 is released, so the next
+// rule takes version 4 and raises `ENGINE_VERSION`.
 rules! {
     TasksLeaveAfterAllCommands 2
         "An activity that is scheduled and cancelled in one workflow task never runs.";

@@ -14,6 +14,7 @@ pub enum Format {
     #[default]
     Three,
     /// State files with compressed pages, an index and filters, in layers of several files.
+    /// It is released and frozen: another layout needs a new format and a new engine version.
     Four,
 }
 

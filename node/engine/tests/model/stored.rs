@@ -4,23 +4,25 @@
 //!
 //! `cargo xtask release` writes the folder `stored/COMMIT`. Each `.walk` file there holds a walk of
 //! that program: its mutations, the digests of the state, and the whole state in the middle.
-//! `encodings.txt` has encodings of records and mutations.
+//! `encodings.txt` has encodings of records and mutations. `rules.count` has the release's engine
+//! version and the number of its rules.
 
 mod edges;
 mod record;
 
-use crate::kinds;
-use crate::memory::Memory;
-use crate::walk::{DIGEST_EVERY, digest};
+use crate::model::kinds;
+use crate::model::memory::Memory;
+use crate::model::walk::{DIGEST_EVERY, digest};
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::io::Read;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
-use steadfast_engine::apply;
 use steadfast_engine::mutation::Proposed;
+use steadfast_engine::rules::RULES;
 use steadfast_engine::tables::{Changes, Record};
+use steadfast_engine::{ENGINE_VERSION, apply};
 use xxhash_rust::xxh3::Xxh3;
 
 /// The state is stored after this many mutations.
@@ -138,16 +140,41 @@ fn check_walk(path: &Path) {
     assert!(!rest.is_empty() && whole.ends_with(&rest), "{name}");
 }
 
+fn rules_up_to(version: u32) -> usize {
+    RULES.iter().filter(|(since, _)| *since <= version).count()
+}
+
+/// Nodes of the release would not follow such a rule, and the replicas would differ.
+#[test]
+fn a_released_engine_version_takes_no_new_rule() {
+    let counts = files(&folder(), "count");
+    assert!(!counts.is_empty(), "no count was recorded");
+    for path in counts {
+        let text = std::fs::read_to_string(path).unwrap();
+        let (version, count) = text.trim().split_once(' ').unwrap();
+        let now = rules_up_to(version.parse().unwrap()).to_string();
+        assert_eq!(
+            now, count,
+            "engine version {version} is frozen; take a later one"
+        );
+    }
+    assert_eq!(
+        rules_up_to(ENGINE_VERSION),
+        RULES.len(),
+        "raise ENGINE_VERSION"
+    );
+}
+
 #[test]
 fn the_page_on_compatibility_lists_all_rules() {
-    let page = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../docs/compatibility.md");
+    let page = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../docs/operate/upgrade.md");
     let page = std::fs::read_to_string(page).unwrap();
     let rows = page.lines().filter_map(|line| {
         let (version, rule) = line.strip_prefix("| ")?.split_once(" | ")?;
         Some((version.parse().ok()?, rule.strip_suffix(" |")?))
     });
     let mut documented: Vec<(u32, &str)> = rows.filter(|(version, _)| *version > 1).collect();
-    let mut rules = steadfast_engine::rules::RULES.to_vec();
+    let mut rules = RULES.to_vec();
     documented.sort_unstable();
     rules.sort_unstable();
     assert_eq!(documented, rules);

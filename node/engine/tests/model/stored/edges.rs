@@ -1,9 +1,9 @@
 //! Mutations for recorded walks that are too large or too rare for random ones.
 
-use crate::commands::{command, queue, seconds};
-use crate::details::{cancel_timer, payloads};
-use crate::schedules::each_minute_of;
-use crate::walk::Walk;
+use crate::model::commands::{command, queue, seconds};
+use crate::model::details::{cancel_timer, payloads};
+use crate::model::schedules::each_minute_of;
+use crate::model::walk::Walk;
 use steadfast_engine::mutation::Mutation;
 use steadfast_engine::proto::Proto;
 use steadfast_engine::resume;

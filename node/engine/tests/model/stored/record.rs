@@ -1,8 +1,8 @@
 //! Records the walks and encodings of this program.
 
 use super::{Encodings, STATE_AFTER, Stored, check_walk, edges, files, folder, hex, replay};
-use crate::memory::Memory;
-use crate::walk::Walk;
+use crate::model::memory::Memory;
+use crate::model::walk::Walk;
 use std::io::Write;
 use std::path::{Path, PathBuf};
 use steadfast_engine::{ENGINE_VERSION, Mutation, Timestamp};
@@ -35,6 +35,8 @@ fn this_program_s_recording_passes_as_a_release() {
         text.push_str(&format!("{name} from a walk {}\n", hex(&bytes)));
     }
     std::fs::write(into.join("encodings.txt"), text).unwrap();
+    let rules = format!("{ENGINE_VERSION} {}\n", super::rules_up_to(ENGINE_VERSION));
+    std::fs::write(into.join("rules.count"), rules).unwrap();
     files(into, "walk").iter().for_each(|path| check_walk(path));
     if kept.is_none() {
         std::fs::remove_dir_all(&temporary).unwrap();
@@ -43,7 +45,7 @@ fn this_program_s_recording_passes_as_a_release() {
 
 /// Returns walks by their names: for the previous engine version, for its raise, and for the newest.
 pub(super) fn walks() -> Vec<(String, Walk)> {
-    let seed = crate::number("MODEL_CHECK_SEED", 1).wrapping_mul(100);
+    let seed = crate::model::number("MODEL_CHECK_SEED", 1).wrapping_mul(100);
     let (old, new) = (ENGINE_VERSION - 1, ENGINE_VERSION);
     let newest = (0..NEWEST_WALKS).map(|number| (new, new, number == 0));
     let plans = [(old, old, true), (old, new, false)].into_iter();

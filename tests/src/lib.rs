@@ -12,6 +12,7 @@ pub mod front_door;
 pub mod golden;
 pub mod payments;
 pub mod program;
+pub mod receiver;
 pub mod sdk;
 pub mod sdk_settings;
 pub mod shop;

@@ -5,18 +5,18 @@
 //! killed node, whose last log entries are in no state file. `backup.tar.gz` is a backup, and
 //! `expected.json` lists the contents of both. `cargo xtask release` records a new release.
 
-#![expect(clippy::unwrap_used, reason = "a failing step of a test ends it")]
-
-#[path = "stored_data/journey.rs"]
-mod journey;
-#[path = "stored_data/objects.rs"]
+mod callbacks;
+mod deployments;
+pub(crate) mod journey;
+mod nexus;
 mod objects;
-#[path = "stored_data/record.rs"]
 mod record;
+mod settings;
 
+use axum::http::StatusCode;
 use base64::Engine as _;
 use base64::prelude::BASE64_STANDARD as BASE64;
-use journey::{BY_HAND, CLOSED, Journey, QUEUE, worker};
+use journey::{BY_HAND, CLOSED, Journey, QUEUE, Workers, result_of};
 use prost::Message;
 use serde::{Deserialize, Serialize};
 use std::path::{Path, PathBuf};
@@ -28,6 +28,7 @@ use steadfast_proto::temporal::workflowservice::v1::ListWorkflowExecutionsReques
 use steadfast_sdk::Client;
 use steadfast_tests::cluster::Cluster;
 use steadfast_tests::command::steadfast_until_done;
+use steadfast_tests::receiver::Receiver;
 
 /// Enough for any step on a slow machine.
 const LIMIT: Duration = Duration::from_secs(90);
@@ -42,6 +43,31 @@ struct Expected {
     backup: Vec<StoredRun>,
     /// The first release had only workflows.
     objects: Option<objects::Objects>,
+    since_engine_3: Option<SinceEngine3>,
+}
+
+/// A release with engine version 3 or more also has deployments, Nexus, callbacks and settings.
+#[derive(Debug, Serialize, Deserialize)]
+struct SinceEngine3 {
+    /// The address in the URLs of the callbacks.
+    receiver: String,
+    /// A valid API key and a revoked one.
+    keys: [String; 2],
+}
+
+impl Expected {
+    /// Call this before a node starts: a node must not call back while another test listens.
+    async fn receiver(&self) -> Option<Receiver> {
+        let address = &self.since_engine_3.as_ref()?.receiver;
+        Some(Receiver::start(address, StatusCode::OK).await.unwrap())
+    }
+
+    /// Call this last: it leaves the nodes with access control.
+    async fn check_keys(&self, cluster: &mut Cluster) {
+        if let Some(stored) = &self.since_engine_3 {
+            Box::pin(settings::check_keys(cluster, &stored.keys)).await;
+        }
+    }
 }
 
 /// A run at the time when it was stored.
@@ -61,7 +87,7 @@ impl StoredRun {
     }
 
     fn is_open(&self) -> bool {
-        self.status == Status::Running as i32
+        self.status == Status::Running as i32 || self.status == Status::Paused as i32
     }
 }
 
@@ -156,19 +182,29 @@ async fn raise_engine_version(address: &str) {
     steadfast_until_done(&command, LIMIT).await.unwrap();
 }
 
+/// Checks that the stored callbacks arrive, and gives up their address.
+async fn check_callbacks(address: &str, receiver: Option<Receiver>) {
+    if let Some(receiver) = receiver {
+        Box::pin(callbacks::finish(&connect(address).await, receiver)).await;
+    }
+}
+
 /// Checks that the other objects are unchanged, and that they go on under the newest rules.
 async fn check_objects(address: &str, expected: &Expected) {
     raise_engine_version(address).await;
-    let Some(expected) = &expected.objects else {
+    let Some(stored) = &expected.objects else {
         return;
     };
     let client = connect(address).await;
-    assert_eq!(&objects::describe(&client).await, expected);
-    let worker = worker(&client, QUEUE);
-    let (stop, working) = (worker.shutdown_handle(), tokio::spawn(worker.run()));
+    assert_eq!(&objects::describe(&client).await, stored);
+    let workers = Workers::on(&client, &[QUEUE]);
     objects::finish(&client).await;
-    stop.shutdown();
-    working.await.unwrap().unwrap();
+    if expected.since_engine_3.is_some() {
+        Box::pin(deployments::finish(&client)).await;
+        Box::pin(nexus::finish(&client)).await;
+        Box::pin(settings::finish(&client)).await;
+    }
+    workers.stop().await;
 }
 
 /// The results of the open runs, after everything that they wait for has happened.
@@ -195,12 +231,7 @@ async fn finish(address: &str, expected: &[StoredRun], token: Option<&str>) {
         let activity = client.activity_by_token(BASE64.decode(token).unwrap());
         activity.complete(10_u64).await.unwrap();
     }
-    let (mut stops, mut workers) = (Vec::new(), Vec::new());
-    for queue in [QUEUE, CLOSED, BY_HAND] {
-        let worker = worker(&client, queue);
-        stops.push(worker.shutdown_handle());
-        workers.push(tokio::spawn(worker.run()));
-    }
+    let workers = Workers::on(&client, &[QUEUE, CLOSED, BY_HAND]);
     let was_open = |id: &str| {
         let mut runs = expected.iter();
         runs.any(|run| run.workflow_id == id && run.is_open())
@@ -211,20 +242,14 @@ async fn finish(address: &str, expected: &[StoredRun], token: Option<&str>) {
     }
     let mut finished = 0;
     for (id, result) in RESULTS.iter().filter(|(id, _)| was_open(id)) {
-        let run = client.workflow::<Journey, Vec<String>>(*id);
-        let ended = tokio::time::timeout(LIMIT, run.result()).await;
-        let ended = ended.unwrap_or_else(|_| panic!("{id} does not end"));
-        assert_eq!(ended.unwrap(), *result, "{id}");
+        assert_eq!(result_of(&client, id).await, *result, "{id}");
         finished += 1;
     }
     assert!(finished >= 8, "{finished} open runs");
     let updated = client.workflow::<Journey, Vec<String>>("updated");
     let arrived = updated.update_handle::<String>("arriving").result().await;
     assert_eq!(arrived.unwrap(), "arrived in Oslo");
-    stops.iter().for_each(|stop| stop.shutdown());
-    for worker in workers {
-        worker.await.unwrap().unwrap();
-    }
+    workers.stop().await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -232,9 +257,11 @@ async fn a_killed_node_s_data_opens_whole_and_its_workflows_end() {
     for (folder, expected) in releases() {
         let data = tempfile::tempdir().unwrap();
         unpack(&folder.join("node.tar.gz"), data.path());
+        let receiver = expected.receiver().await;
         let mut cluster = Cluster::reopen(data.path().to_owned()).await.unwrap();
         let address = cluster.addresses(1).grpc.clone();
         check_runs(&address, &expected.node).await;
+        check_callbacks(&address, receiver).await;
         finish(&address, &expected.node, Some(&expected.token)).await;
         check_objects(&address, &expected).await;
         // A backup takes a mark, so files of the newest format lie on those of the release.
@@ -246,6 +273,7 @@ async fn a_killed_node_s_data_opens_whole_and_its_workflows_end() {
         cluster.restart(1).unwrap();
         cluster.wait_ready(1).await.unwrap();
         check_runs(&address, &expected.node).await;
+        expected.check_keys(&mut cluster).await;
     }
 }
 
@@ -257,6 +285,7 @@ async fn a_backup_becomes_a_cluster_of_three_whose_workflows_end() {
         unpack(&folder.join("backup.tar.gz"), &backup);
         let mut cluster = Cluster::new(3, &[]).unwrap();
         cluster.restore(&backup, &restored).await.unwrap();
+        let receiver = expected.receiver().await;
         for id in 1..=3 {
             cluster.move_data_dir(id, restored.join(format!("node-{id}")));
             cluster.restart(id).unwrap();
@@ -266,9 +295,11 @@ async fn a_backup_becomes_a_cluster_of_three_whose_workflows_end() {
         }
         let address = cluster.addresses(2).grpc.clone();
         check_runs(&address, &expected.backup).await;
+        check_callbacks(&address, receiver).await;
         // The token belongs to the old cluster, so the activity is given out again.
         finish(&address, &expected.backup, None).await;
         check_objects(&address, &expected).await;
+        expected.check_keys(&mut cluster).await;
     }
 }
 
@@ -280,12 +311,15 @@ async fn a_killed_node_s_data_becomes_a_new_cluster_whose_workflows_end() {
         let mut cluster = Cluster::new(1, &[]).unwrap();
         let restored = cluster.restore_from_data_dir(data.path(), &[], cluster.folder());
         restored.await.unwrap().succeeded().unwrap();
+        let receiver = expected.receiver().await;
         cluster.restart(1).unwrap();
         cluster.wait_ready(1).await.unwrap();
         let address = &cluster.addresses(1).grpc;
         check_runs(address, &expected.node).await;
+        check_callbacks(address, receiver).await;
         finish(address, &expected.node, None).await;
         check_objects(address, &expected).await;
+        expected.check_keys(&mut cluster).await;
     }
 }
 
@@ -297,9 +331,11 @@ async fn this_program_s_recording_opens_whole() {
     let expected = Box::pin(record::record(&into)).await;
     let data = files.path().join("data");
     unpack(&into.join("node.tar.gz"), &data);
-    let cluster = Cluster::reopen(data).await.unwrap();
+    let receiver = expected.receiver().await;
+    let mut cluster = Cluster::reopen(data).await.unwrap();
     let address = &cluster.addresses(1).grpc;
     check_runs(address, &expected.node).await;
-    let objects = objects::describe(&connect(address).await).await;
-    assert_eq!(Some(objects), expected.objects);
+    check_callbacks(address, receiver).await;
+    check_objects(address, &expected).await;
+    expected.check_keys(&mut cluster).await;
 }

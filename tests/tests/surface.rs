@@ -4,19 +4,14 @@
 //! `surface/COMMIT/surface.txt` lists these items for a release, one per line. `cargo xtask release`
 //! writes the file: it sets `RECORD_INTO`.
 
-#![expect(clippy::unwrap_used, reason = "a failing step of a test ends it")]
-
-#[path = "surface/items.rs"]
 mod items;
-#[path = "surface/released_types.rs"]
-mod released_types;
 
 use serde_json::Value;
 use std::collections::BTreeSet;
 use std::path::PathBuf;
 use std::process::Command;
 use std::time::Duration;
-use steadfast::cli::http_get::get;
+use steadfast_net::http_get::get;
 use steadfast_test_nodes::{Process, dev};
 use steadfast_tests::cluster::Cluster;
 use steadfast_tests::command::steadfast;
@@ -26,36 +21,6 @@ type Surface = BTreeSet<String>;
 
 /// Enough for a cluster to start or stop on a slow machine.
 const LIMIT: Duration = Duration::from_secs(30);
-
-const CONFIG_KEYS: &[&str] = &[
-    "limit.blobSize.error",
-    "limit.memoSize.error",
-    "limit.historyCount.error",
-    "limit.historySize.error",
-    "limit.historyCount.suggestContinueAsNew",
-    "limit.historySize.suggestContinueAsNew",
-    "limit.numPendingActivities.error",
-    "limit.numPendingChildExecutions.error",
-    "limit.numPendingSignals.error",
-    "limit.numPendingCancelRequests.error",
-    "system.enableCrossNamespaceCommands",
-    "history.maximumSignalsPerExecution",
-    "history.maximumBufferedEventsBatch",
-    "history.maximumBufferedEventsSizeInBytes",
-    "history.maxInFlightUpdates",
-    "history.maxInFlightUpdatePayloads",
-    "history.maxTotalUpdates",
-    "history.maxTotalUpdates.suggestContinueAsNewThreshold",
-    "history.discardSpeculativeWorkflowTaskMaximumEventsCount",
-    "limit.maxIDLength",
-    "history.workflowIdReuseMinimalInterval",
-    "system.enableActivityEagerExecution",
-    "system.enableEagerWorkflowStart",
-    "matching.backlogNegligibleAge",
-    "matching.enableFairness",
-    "history.maxBufferedQueryCount",
-    "worker.batcherRPS",
-];
 
 fn folder() -> PathBuf {
     [env!("CARGO_MANIFEST_DIR"), "tests/surface"]
@@ -199,10 +164,13 @@ async fn dev_file(surface: &mut Surface) {
     cluster.stop(LIMIT).unwrap();
 }
 
-/// Adds the keys of the dynamic configuration that have an effect: those whose values are checked.
+/// Adds the keys of the dynamic configuration that have an effect.
 fn dynamic_config(surface: &mut Surface) {
-    let known = |key: &&&str| steadfast_engine::limits::check_value(key, "[]").is_err();
-    let keys = CONFIG_KEYS.iter().filter(known);
+    let table = include_str!("../../node/engine/src/limits/keys.rs");
+    let texts = table
+        .split('"')
+        .chain([steadfast_engine::budget::BUDGET_KEY]);
+    let keys = texts.filter(|text| steadfast_engine::limits::is_used(text));
     surface.extend(keys.map(|key| format!("config {key}")));
 }
 

@@ -1,25 +1,21 @@
 //! Upgrades a running cluster under load from a released program to this one, node by node, then
-//! back and forth once more. Then raises the engine version and writes state that only the new
-//! version knows. Every workflow must get its result, and the nodes' states must stay equal.
-//! The data directories keep the released format until the raise.
+//! back and forth once more. Then raises the engine version, if this program has a newer one, and
+//! writes state that the first release does not know. Every workflow must get its result, and the
+//! nodes' states must stay equal. The data directories keep the released format until the raise.
 //!
 //! `cargo xtask upgrade --from REV` builds the released program, and sets `UPGRADE_FROM` to its
 //! path. Without the variable, this program plays the old one: it knows one engine version less.
 
-#![expect(clippy::unwrap_used, reason = "a failing step of a test ends it")]
-
-#[path = "stored_data/journey.rs"]
-mod journey;
-#[path = "upgrade_from/new_state.rs"]
 mod new_state;
 
-use journey::{Journey, QUEUE, worker};
+use crate::stored_data::journey::{Journey, QUEUE, Workers};
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
-use steadfast::cli::http_get::get;
 use steadfast_engine::ENGINE_VERSION;
+use steadfast_net::http_get::get;
+use steadfast_proto::internal::admin::v1::StatusRequest;
 use steadfast_sdk::{Client, StartOptions};
 use steadfast_tests::cluster::Cluster;
 use steadfast_tests::command::{Answer, steadfast_until_done};
@@ -93,8 +89,15 @@ async fn check_states_are_equal(cluster: &Cluster) {
     }
 }
 
-/// Waits until the data directory of each node names this format. A format never goes down.
-async fn wait_for_format(cluster: &Cluster, format: u32) {
+async fn engine_version(cluster: &Cluster) -> u32 {
+    let mut admin = cluster.admin(1).await.unwrap();
+    let status = admin.status(StatusRequest {}).await.unwrap();
+    status.into_inner().engine_version
+}
+
+/// Waits until each data directory names the format of this engine version. A format never goes down.
+async fn wait_for_format(cluster: &Cluster, engine_version: u32) {
+    let format = if engine_version < 3 { 3 } else { 4 };
     for id in 1..=3 {
         let path = cluster.data_dir(id).join("IDENTITY");
         let names_it = async || {
@@ -118,21 +121,21 @@ async fn a_running_cluster_is_upgraded_node_by_node_and_back_until_its_rules_are
     }
     let addresses = [1, 2, 3].map(|id| cluster.addresses(id).grpc.clone());
     let client = Client::connect(&addresses, "default").await.unwrap();
-    let working = worker(&client, QUEUE);
-    let stop_worker = working.shutdown_handle();
-    let worked = tokio::spawn(working.run());
+    let workers = Workers::on(&client, &[QUEUE]);
     let stop = Arc::new(AtomicBool::new(false));
     let loads = (0..4).map(|name| tokio::spawn(load(client.clone(), name, stop.clone())));
     let loads: Vec<_> = loads.collect();
 
     change_program(&mut cluster, Release::New).await;
     check_states_are_equal(&cluster).await;
+    // The old program has chosen this version. It may be the newest one.
+    let released = engine_version(&cluster).await;
     // The new program has written a mark, and the old one opens it.
-    wait_for_format(&cluster, 3).await;
+    wait_for_format(&cluster, released).await;
     change_program(&mut cluster, Release::Old).await;
     check_states_are_equal(&cluster).await;
     change_program(&mut cluster, Release::New).await;
-    wait_for_format(&cluster, 3).await;
+    wait_for_format(&cluster, released).await;
     let raise = [
         "cluster",
         "raise-engine-version",
@@ -143,7 +146,7 @@ async fn a_running_cluster_is_upgraded_node_by_node_and_back_until_its_rules_are
     assert_eq!(raised, format!("the engine version is {ENGINE_VERSION}\n"));
     let token = new_state::write(&mut cluster, &client).await;
     check_states_are_equal(&cluster).await;
-    wait_for_format(&cluster, 4).await;
+    wait_for_format(&cluster, ENGINE_VERSION).await;
     new_state::finish(&client, token).await;
     check_states_are_equal(&cluster).await;
 
@@ -151,6 +154,5 @@ async fn a_running_cluster_is_upgraded_node_by_node_and_back_until_its_rules_are
     for load in loads {
         load.await.unwrap();
     }
-    stop_worker.shutdown();
-    worked.await.unwrap().unwrap();
+    workers.stop().await;
 }

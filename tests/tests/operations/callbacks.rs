@@ -2,47 +2,18 @@
 
 use super::LIMIT;
 use axum::http::{HeaderMap, StatusCode};
-use parking_lot::Mutex;
-use std::sync::Arc;
-use steadfast_proto::temporal::common::v1::callback::{Nexus, Variant};
-use steadfast_proto::temporal::common::v1::{Callback, WorkflowType};
+use steadfast_proto::temporal::common::v1::WorkflowType;
 use steadfast_proto::temporal::enums::v1::{CallbackState, WorkflowExecutionStatus};
 use steadfast_proto::temporal::query::v1::WorkflowQuery;
 use steadfast_proto::temporal::taskqueue::v1::TaskQueue;
 use steadfast_proto::temporal::workflowservice::v1 as wire;
 use steadfast_sdk::client::execution;
 use steadfast_tests::cluster::Cluster;
+use steadfast_tests::receiver::Receiver;
 use steadfast_tests::{Error, wait_for};
 use tonic::Code;
 
-/// Answers with a status that the test can change, and keeps the headers of the last request.
-struct Receiver {
-    address: String,
-    state: Arc<Mutex<(StatusCode, HeaderMap)>>,
-}
-
-impl Receiver {
-    async fn start() -> Result<Self, Error> {
-        let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await?;
-        let address = listener.local_addr()?.to_string();
-        let state = Arc::new(Mutex::new((
-            StatusCode::SERVICE_UNAVAILABLE,
-            HeaderMap::new(),
-        )));
-        let shared = Arc::clone(&state);
-        let answer = move |headers: HeaderMap| {
-            let mut state = shared.lock();
-            state.1 = headers;
-            std::future::ready(state.0)
-        };
-        let router = axum::Router::new().route("/done", axum::routing::post(answer));
-        tokio::spawn(async move { axum::serve(listener, router).await });
-        Ok(Self { address, state })
-    }
-}
-
-fn start_request(url: String) -> wire::StartWorkflowExecutionRequest {
-    let header = [("X-Order".to_owned(), "17".to_owned())].into();
+fn start_request(receiver: &Receiver) -> wire::StartWorkflowExecutionRequest {
     wire::StartWorkflowExecutionRequest {
         namespace: "default".into(),
         workflow_id: "order".into(),
@@ -51,10 +22,7 @@ fn start_request(url: String) -> wire::StartWorkflowExecutionRequest {
             name: "q".into(),
             ..Default::default()
         }),
-        completion_callbacks: vec![Callback {
-            variant: Some(Variant::Nexus(Nexus { url, header })),
-            links: Vec::new(),
-        }],
+        completion_callbacks: vec![receiver.callback()],
         ..Default::default()
     }
 }
@@ -109,10 +77,8 @@ async fn assert_is_paused(cluster: &Cluster, node: u64) -> Result<(), Error> {
 #[tokio::test]
 async fn the_next_leader_delivers_the_callback_of_a_paused_workflow_that_was_terminated()
 -> Result<(), Error> {
-    let receiver = Receiver::start().await?;
-    let address = &receiver.address;
-    let allowed =
-        format!(r#"callback.allowedAddresses=[{{"Pattern":"{address}","AllowInsecure":true}}]"#);
+    let receiver = Receiver::start("127.0.0.1:0", StatusCode::SERVICE_UNAVAILABLE).await?;
+    let allowed = format!("callback.allowedAddresses={}", receiver.allowed());
     let (set, pauses) = (
         "--dynamic-config-value",
         "frontend.WorkflowPauseEnabled=true",
@@ -121,11 +87,11 @@ async fn the_next_leader_delivers_the_callback_of_a_paused_workflow_that_was_ter
     let leader = cluster.leader().await?;
     let mut service = cluster.service(leader).await?;
 
-    let other = Receiver::start().await?;
-    let refused = start_request(format!("http://{}/done", other.address));
+    let other = Receiver::start("127.0.0.1:0", StatusCode::SERVICE_UNAVAILABLE).await?;
+    let refused = start_request(&other);
     let refused = service.start_workflow_execution(refused).await.unwrap_err();
     assert_eq!(refused.code(), Code::InvalidArgument, "{refused}");
-    let start = start_request(format!("http://{address}/done"));
+    let start = start_request(&receiver);
     service.start_workflow_execution(start).await?;
     let pause = wire::PauseWorkflowExecutionRequest {
         namespace: "default".into(),

@@ -1,11 +1,15 @@
 //! The workflow whose runs are stored. Its input lists its steps, so that a run can stop at any
 //! step.
 
+use super::LIMIT;
 use std::time::Duration;
+use steadfast_sdk::worker::{ShutdownHandle, WorkerError};
 use steadfast_sdk::workflow::{self as wf, CancellationType, Shared, external};
 use steadfast_sdk::{
-    ActivityContext, Client, Failure, Result, RetryPolicy, Worker, activities, workflow,
+    ActivityContext, Client, Failure, NexusOperation, Result, RetryPolicy, Worker, activities,
+    workflow,
 };
+use tokio::task::JoinHandle;
 
 /// The queue of the worker.
 pub(crate) const QUEUE: &str = "journeys";
@@ -13,6 +17,11 @@ pub(crate) const QUEUE: &str = "journeys";
 pub(crate) const BY_HAND: &str = "by-hand";
 /// A queue without workers while a release is recorded.
 pub(crate) const CLOSED: &str = "closed";
+/// The Nexus endpoint of [`TRIP`].
+pub(crate) const ENDPOINT: &str = "agency";
+/// Runs a journey of one step.
+pub(crate) const TRIP: NexusOperation<String, Vec<String>> =
+    NexusOperation::named("agency", "trip");
 /// Longer than the age of any stored data.
 const CENTURY: Duration = Duration::from_secs(100 * 365 * 86_400);
 
@@ -85,6 +94,10 @@ impl Journey {
                     external::<Journey>(what).cancel("no more").await?;
                     format!("stopped {what}")
                 }
+                "order" => {
+                    let trip = wf::nexus_operation(ENDPOINT, TRIP, what.to_owned());
+                    trip.await?.join(" ")
+                }
                 "again" => return wf::continue_as_new(steps[done + 1..].to_vec()),
                 _ => return Err(Failure::application("Broken", step)),
             };
@@ -110,11 +123,37 @@ impl Journey {
     }
 }
 
-/// Returns a worker for this queue.
-pub(crate) fn worker(client: &Client, queue: &str) -> Worker {
-    Worker::builder(client, queue)
-        .workflow::<Journey>()
-        .activities(Office)
-        .build()
+/// Waits for the end of a journey.
+pub(crate) async fn result_of(client: &Client, id: &str) -> Vec<String> {
+    let run = client.workflow::<Journey, Vec<String>>(id);
+    let ended = tokio::time::timeout(LIMIT, run.result()).await;
+    ended
+        .unwrap_or_else(|_| panic!("{id} does not end"))
         .unwrap()
+}
+
+/// Workers that run.
+pub(crate) struct Workers(Vec<(ShutdownHandle, Running)>);
+type Running = JoinHandle<std::result::Result<(), WorkerError>>;
+
+impl Workers {
+    /// Starts an ordinary worker for each queue.
+    pub(crate) fn on(client: &Client, queues: &[&str]) -> Self {
+        Self::start(queues.iter().map(|queue| {
+            let worker = Worker::builder(client, *queue).workflow::<Journey>();
+            worker.activities(Office).build().unwrap()
+        }))
+    }
+
+    pub(crate) fn start(workers: impl IntoIterator<Item = Worker>) -> Self {
+        let start = |worker: Worker| (worker.shutdown_handle(), tokio::spawn(worker.run()));
+        Self(workers.into_iter().map(start).collect())
+    }
+
+    pub(crate) async fn stop(self) {
+        self.0.iter().for_each(|(handle, _)| handle.shutdown());
+        for (_, worker) in self.0 {
+            worker.await.unwrap().unwrap();
+        }
+    }
 }

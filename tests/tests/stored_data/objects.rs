@@ -1,8 +1,8 @@
 //! Stored objects beside workflows: schedules, batch jobs, standalone activities and queue settings.
 
-use crate::journey::{Journey, QUEUE};
-use crate::record::{CENTURY, start};
-use crate::{BASE64, LIMIT};
+use crate::stored_data::journey::{QUEUE, result_of};
+use crate::stored_data::record::{CENTURY, start};
+use crate::stored_data::{BASE64, LIMIT};
 use base64::Engine as _;
 use prost::Message;
 use std::collections::BTreeMap;
@@ -28,7 +28,7 @@ const TARGETS: i64 = 3;
 /// The encoded descriptions that time does not change, by the names of their objects.
 pub(crate) type Objects = BTreeMap<String, String>;
 
-fn queue(name: &str) -> Option<TaskQueue> {
+pub(crate) fn queue(name: &str) -> Option<TaskQueue> {
     Some(TaskQueue {
         name: name.into(),
         ..Default::default()
@@ -176,9 +176,7 @@ async fn trigger(client: &Client, id: &str) {
     .await;
     let action = info().await.recent_actions.pop().unwrap();
     let started = action.start_workflow_result.unwrap().workflow_id;
-    let run = client.workflow::<Journey, Vec<String>>(started);
-    let result = tokio::time::timeout(LIMIT, run.result()).await;
-    assert_eq!(result.unwrap().unwrap(), ["2"]);
+    assert_eq!(result_of(client, &started).await, ["2"]);
 }
 
 async fn start_activity(client: &Client, id: &str) {

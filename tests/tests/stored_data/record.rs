@@ -1,8 +1,11 @@
 //! Records the data of a release: a node with every kind of record, killed during its work, and a
 //! backup of it.
 
-use crate::journey::{BY_HAND, CLOSED, Journey, QUEUE, worker};
-use crate::{BASE64, Expected, StoredRun, objects, pack, raise_engine_version, stored_runs};
+use crate::stored_data::journey::{BY_HAND, CLOSED, Journey, QUEUE, Workers};
+use crate::stored_data::{
+    BASE64, Expected, SinceEngine3, StoredRun, callbacks, deployments, nexus, objects, pack,
+    raise_engine_version, settings, stored_runs,
+};
 use base64::Engine as _;
 use std::path::Path;
 use std::time::Duration;
@@ -27,7 +30,7 @@ pub(crate) async fn start(client: &Client, id: &str, steps: &[&str]) -> Handle {
     start_with(client, StartOptions::new(id, QUEUE), steps).await
 }
 
-async fn start_with(client: &Client, options: StartOptions, steps: &[&str]) -> Handle {
+pub(crate) async fn start_with(client: &Client, options: StartOptions, steps: &[&str]) -> Handle {
     let steps = steps.iter().map(|step| (*step).to_owned()).collect();
     client.start(Journey::RUN, steps, options).await.unwrap()
 }
@@ -205,16 +208,18 @@ async fn send_rare_answers(client: &Client, service: &mut Service) {
 }
 
 /// Writes `node.tar.gz`, `backup.tar.gz` and `expected.json`.
-pub(crate) async fn record(folder: &Path) -> Expected {
+pub(super) async fn record(folder: &Path) -> Expected {
     std::fs::create_dir_all(folder).unwrap();
     let mut cluster = Cluster::start(1).await.unwrap();
     create_namespaces(&cluster).await;
     let address = cluster.addresses(1).grpc.clone();
     raise_engine_version(&address).await;
-    let client = crate::connect(&address).await;
-    let served = worker(&client, QUEUE);
-    let stop = served.shutdown_handle();
-    let serving = tokio::spawn(served.run());
+    let client = crate::stored_data::connect(&address).await;
+    let workers = Workers::on(&client, &[QUEUE]);
+    // These come first, because some of the open runs wait for only 30 s.
+    Box::pin(deployments::create(&client)).await;
+    Box::pin(nexus::create(&client)).await;
+    let keys = Box::pin(settings::create(&client, &address)).await;
     start_closed_runs(&client).await;
     start_open_runs(&client).await;
     let mut by_hand = RawWorker::new(client.raw(), 0, BY_HAND, None);
@@ -224,6 +229,9 @@ pub(crate) async fn record(folder: &Path) -> Expected {
     beaten.await.unwrap();
     objects::create(&client).await;
     let objects = Some(objects::describe(&client).await);
+    // These come last, because the wait between attempts doubles.
+    let receiver = callbacks::failing_receiver().await;
+    Box::pin(callbacks::create(&client, &address, &receiver)).await;
     // The backup comes later, so it has at least these events.
     let in_backup: Vec<StoredRun> = stored_runs(&address).await;
     let backup = cluster.folder().join("backup");
@@ -231,8 +239,7 @@ pub(crate) async fn record(folder: &Path) -> Expected {
     let command = ["backup", "--address", &address, "--out", &out];
     steadfast(&command).await.unwrap().succeeded().unwrap();
     change_after_backup(&client, &address).await;
-    stop.shutdown();
-    serving.await.unwrap().unwrap();
+    workers.stop().await;
     let in_node = stored_runs(&address).await;
     cluster.kill(1).unwrap();
     pack(&cluster.data_dir(1), &folder.join("node.tar.gz"));
@@ -242,6 +249,10 @@ pub(crate) async fn record(folder: &Path) -> Expected {
         node: in_node,
         backup: in_backup,
         objects,
+        since_engine_3: Some(SinceEngine3 {
+            receiver: receiver.address.clone(),
+            keys,
+        }),
     };
     let text = serde_json::to_string_pretty(&expected).unwrap();
     std::fs::write(folder.join("expected.json"), text).unwrap();

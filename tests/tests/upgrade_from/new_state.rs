@@ -1,19 +1,19 @@
-//! State that exists only under the raised engine version: an activity with tagged fields, a worker
+//! State that the first engine version does not know: an activity with tagged fields, a worker
 //! that shut down by its instance key, and a workflow task that was lost with a node.
 
-use crate::LIMIT;
-use crate::journey::{BY_HAND, CLOSED, Journey, QUEUE, worker};
+use crate::stored_data::journey::{BY_HAND, CLOSED, Journey, QUEUE, Workers, result_of};
+use crate::upgrade_from::LIMIT;
 use std::time::Duration;
-use steadfast::cli::http_get::get;
+use steadfast_net::http_get::get;
 use steadfast_proto::temporal::workflowservice::v1::ShutdownWorkerRequest;
 use steadfast_sdk::client::payloads;
 use steadfast_sdk::{Client, RawWorker, StartOptions};
 use steadfast_tests::cluster::Cluster;
-use tokio::time::{Instant, sleep, timeout};
+use tokio::time::{Instant, sleep};
 
 /// The queue of the workflow task that is lost.
 const LOST: &str = "lost";
-/// Longer than [`LIMIT`], so that a task which comes again has not waited for its time-out.
+/// Longer than any wait here, so that a task which comes again has not waited for its time-out.
 const TASK_TIMEOUT: Duration = Duration::from_secs(120);
 /// The open runs, with their results.
 const RESULTS: [(&str, &str); 3] = [("beating", "10"), ("left", "went"), ("lost", "went")];
@@ -88,20 +88,13 @@ async fn lose_a_workflow_task(cluster: &mut Cluster, client: &Client) {
 pub(crate) async fn finish(client: &Client, token: Vec<u8>) {
     let activity = client.activity_by_token(token);
     activity.complete(10_u64).await.unwrap();
-    let workers = [CLOSED, LOST].map(|queue| worker(client, queue));
-    let stops = workers.each_ref().map(|worker| worker.shutdown_handle());
-    let workers = workers.map(|worker| tokio::spawn(worker.run()));
+    let workers = Workers::on(client, &[CLOSED, LOST]);
     for (id, result) in RESULTS {
         let run = client.workflow::<Journey, Vec<String>>(id);
         if result == "went" {
             run.signal(Journey::GO, ()).await.unwrap();
         }
-        let ended = timeout(LIMIT, run.result()).await;
-        let ended = ended.unwrap_or_else(|_| panic!("{id} does not end"));
-        assert_eq!(ended.unwrap(), [result], "{id}");
+        assert_eq!(result_of(client, id).await, [result], "{id}");
     }
-    stops.iter().for_each(|stop| stop.shutdown());
-    for worker in workers {
-        worker.await.unwrap().unwrap();
-    }
+    workers.stop().await;
 }

@@ -1,26 +1,27 @@
 //! Records what a release stores and offers. From then on, the tests hold each program to it.
 
-use crate::program::{cargo, run_command, run_in};
-use crate::{root, say, target_dir};
+use crate::program::{self, run_command, run_in};
+use crate::{nextest, root, say, steps, target_dir};
 use std::fs;
 use std::path::{Path, PathBuf};
-use std::process::Command;
 
 const WALKS: &str = "node/engine/tests/model/stored";
 const DATA: &str = "tests/tests/stored_data";
 const SURFACE: &str = "tests/tests/surface";
+const TABLE: &str = "docs/operate/upgrade.md";
 
-/// The tests that record: package, test program, and the folder of its releases.
-const RECORDERS: [(&str, &str, &str); 3] = [
-    ("steadfast-engine", "model", WALKS),
-    ("steadfast-tests", "stored_data", DATA),
-    ("steadfast-tests", "surface", SURFACE),
+/// The modules of the tests that record, each with the folder of its releases.
+const RECORDERS: [(&str, &str); 3] = [
+    ("stored::record", WALKS),
+    ("stored_data", DATA),
+    ("surface", SURFACE),
 ];
 
 /// The release to record.
 #[derive(Debug, clap::Args)]
 pub(crate) struct ReleaseArgs {
-    /// Name the release after this commit. Its engine and its SDK must be those of the working tree
+    /// Record this commit, which is released already; needs --program. Its engine and its SDK must
+    /// be those of the working tree
     #[arg(long, value_name = "REV", default_value = "HEAD")]
     commit: String,
     /// Record this program instead of building one
@@ -38,43 +39,52 @@ pub(crate) fn recorded() -> Result<Vec<String>, String> {
     Ok(names)
 }
 
+/// Returns the short hash that names the release of a commit.
+pub(crate) fn name_of(commit: &str) -> Result<String, String> {
+    let commit = format!("{commit}^{{commit}}");
+    let name = run_in(&root(), "git", &["rev-parse", "--short=7", &commit])?;
+    Ok(name.trim().to_owned())
+}
+
 /// Runs all recorders. The repository gets their files only if all succeed.
 pub(crate) fn run(args: &ReleaseArgs) -> Result<(), String> {
-    let name = run_in(&root(), "git", &["rev-parse", "--short=7", &args.commit])?;
-    let name = name.trim().to_owned();
+    let name = name_of(&args.commit)?;
     if recorded()?.contains(&name) {
         return Err(format!(
             "{name} is recorded already, and a recording never changes"
         ));
     }
-    let program = match &args.program {
-        Some(program) => absolute(program)?,
-        None => {
-            cargo("build --quiet --locked -p steadfast")?;
-            target_dir().join("debug/steadfast")
-        }
-    };
+    let given = args.program.as_deref().map(absolute).transpose()?;
+    if name == name_of("HEAD")? {
+        steps::require_for_release()?;
+        program::build()?;
+    } else if given.is_none() {
+        return Err(format!(
+            "{name} is not HEAD; name its program with --program"
+        ));
+    }
+    let program = given.unwrap_or_else(|| target_dir().join("debug/steadfast"));
+    let version = run_in(&root(), &program.to_string_lossy(), &["--version"])?;
+    let version = version.trim();
+    if !version.contains(&format!("(commit {name},")) {
+        return Err(format!("the program is {version}, not that of {name}"));
+    }
     let words = |error: std::io::Error| format!("the files of {name}: {error}");
     let recording = tempfile::tempdir().map_err(words)?;
-    for (package, test, _) in RECORDERS {
+    for (test, _) in RECORDERS {
         let into = recording.path().join(test);
         fs::create_dir(&into).map_err(words)?;
-        let mut command = Command::new("cargo");
+        let mut command = nextest::command(&format!("test({test}::this_program_s_)"))?;
         command
-            .args(["test", "--locked", "-p", package, "--test", test])
-            .args(["--", "this_program_s_"])
-            .env("RECORD_INTO", into)
-            .env("STEADFAST_BIN", &program)
-            .current_dir(root());
-        run_command(
-            command,
-            &format!("the test {test} failed, so nothing was recorded"),
-        )?;
+            .env("RECORD_INTO", &into)
+            .env("STEADFAST_BIN", &program);
+        run_command(command, &format!("{test} failed, so nothing was recorded"))?;
+        if fs::read_dir(into).map_err(words)?.next().is_none() {
+            return Err(format!("{test} wrote no file, so nothing was recorded"));
+        }
     }
     keep(recording.path(), &name).map_err(words)?;
-    say(&format!(
-        "{name} is recorded. Add its row to the releases in docs/operate/upgrade.md."
-    ));
+    say(&format!("{version} is recorded. Add its row to {TABLE}."));
     Ok(())
 }
 
@@ -84,7 +94,7 @@ pub(crate) fn absolute(program: &Path) -> Result<PathBuf, String> {
 }
 
 fn keep(recording: &Path, name: &str) -> std::io::Result<()> {
-    for (_, test, releases) in RECORDERS {
+    for (test, releases) in RECORDERS {
         let folder = root().join(releases).join(name);
         fs::create_dir_all(&folder)?;
         for file in fs::read_dir(recording.join(test))? {
@@ -107,17 +117,14 @@ mod tests {
 
     #[test]
     fn the_documented_releases_are_recorded_whole() {
-        let page = fs::read_to_string(root().join("docs/operate/upgrade.md")).expect("the page");
-        let section = page
-            .split("\n## ")
-            .find(|part| part.starts_with("Releases"));
-        let rows = section.expect("a section").lines();
-        let cells = rows.filter_map(|row| row.split('|').nth(2));
-        let mut documented: Vec<&str> = cells.skip(2).map(str::trim).collect();
+        let page = fs::read_to_string(root().join(TABLE)).expect("the page");
+        let cells = page.lines().filter_map(|row| row.split('|').nth(2));
+        let is_commit = |cell: &&str| cell.len() == 7 && u32::from_str_radix(cell, 16).is_ok();
+        let mut documented: Vec<&str> = cells.map(str::trim).filter(is_commit).collect();
         documented.sort_unstable();
         assert_eq!(documented, recorded().expect("the releases"));
         for name in documented {
-            for (_, _, releases) in RECORDERS {
+            for (_, releases) in RECORDERS {
                 assert!(
                     root().join(releases).join(name).is_dir(),
                     "{releases} lacks {name}"

@@ -1,24 +1,25 @@
-//! Runs programs written for each release against the crates of today.
+//! Runs the code in documents, and the programs of each release, with the crates of today.
 
 use crate::jepsen::SKIPPED;
 use crate::program::{run_build, run_command, run_in};
-use crate::{release, root, say, target_dir};
-use std::fs;
+use crate::{nextest, release, root, say, target_dir};
 use std::os::unix::fs::symlink;
 use std::path::Path;
 use std::process::Command;
+use std::{fs, io};
 
-/// The programs and documents from which users could copy code.
-const PROGRAMS: [&str; 3] = ["examples", "sdk/README.md", "sdk/testing/README.md"];
+/// The documents from which users could copy code.
+const PAGES: [&str; 2] = ["sdk/README.md", "sdk/testing/README.md"];
+/// The folders that the copy shares with today's workspace.
+const ROOMS: [&str; 7] = [
+    ".config", "examples", "jepsen", "node", "proto", "sdk", "tests",
+];
+/// The test program of a release's examples.
+const TEST: &str = "released_examples";
 
-/// The folders with the members of today's workspace.
-const ROOMS: [&str; 6] = ["examples", "jepsen", "node", "proto", "sdk", "tests"];
-/// The folder of a release's programs beside them.
-const OLD: &str = "released";
-
-/// A package that contains the documentation of the release.
+/// One package has the documents of all releases, so that rustdoc links one program.
 const DOCUMENTS: &str = r#"[package]
-name = "documents-RELEASE"
+name = "released-documents"
 edition = "2024"
 
 [lib]
@@ -33,85 +34,61 @@ tokio.workspace = true
 tracing-subscriber.workspace = true
 "#;
 
-const DOCUMENTED: &str = r#"#[doc = include_str!("../sdk/README.md")]
-pub struct Sdk;
-#[doc = include_str!("../sdk/testing/README.md")]
-pub struct Testing;
-"#;
-
 pub(crate) fn run() -> Result<(), String> {
+    let folder = target_dir().join("releases");
+    let fault = |error: io::Error| format!("{}: {error}", folder.display());
+    // The folder may be missing. Its links are removed, not followed.
+    fs::remove_dir_all(&folder).ok();
+    let (mut releases, mut changed) = (Vec::new(), Vec::new());
     for release in release::recorded()? {
-        if !is_in_history(&release) {
+        if release::name_of(&release).is_err() {
             say(&format!(
                 "{SKIPPED} the programs of {release}: this clone lacks that commit"
             ));
-        } else if is_unchanged(&release) {
+            continue;
+        }
+        fs::create_dir_all(folder.join(&release)).map_err(fault)?;
+        take_programs(&folder.join(&release), &release)?;
+        if has_todays_examples(&release) {
             say(&format!(
-                "the programs of {release} are today's, so the workspace tests them"
+                "the examples of {release} are today's, so the workspace tests them"
             ));
         } else {
-            test_programs(&release)?;
+            adapt_examples(&folder.join(&release).join("examples"), &release).map_err(fault)?;
+            changed.push(release.clone());
         }
+        releases.push(release);
     }
-    Ok(())
-}
-
-/// Takes the programs from git, and runs their own tests.
-fn test_programs(release: &str) -> Result<(), String> {
-    let folder = target_dir().join("releases").join(release);
-    // The folder may be missing. Its links are removed, not followed.
-    fs::remove_dir_all(&folder).ok();
-    take_programs(&folder.join(OLD), release)?;
-    write_workspace(&folder, release).map_err(|error| format!("{}: {error}", folder.display()))?;
-    let test = |what: &[&str]| {
-        let mut command = Command::new("cargo");
+    write_documents(&folder, &releases).map_err(fault)?;
+    write_workspace(&folder, &changed).map_err(fault)?;
+    let run_in_copy = |mut command: Command, otherwise| {
         command
-            .args(["test", "--quiet", "--workspace", "--manifest-path"])
+            .arg("--manifest-path")
             .arg(folder.join("Cargo.toml"))
-            .args(what)
             .env("CARGO_TARGET_DIR", target_dir())
             .current_dir(root());
-        run_command(command, &format!("a program of {release} fails"))
+        run_command(command, otherwise)
     };
-    test(&["--test", "released_examples"])?;
-    // Also repeats today's documents, because a choice of packages would change the features.
-    test(&["--doc"])
-}
-
-/// Returns whether the programs of a release are today's. Comments and prose do not count.
-fn is_unchanged(release: &str) -> bool {
-    let git = |arguments: &[&str]| run_in(&root(), "git", arguments);
-    let [examples, pages @ ..] = PROGRAMS;
-    let has_same_code = |page: &&str| {
-        let today = fs::read_to_string(root().join(page)).unwrap_or_default();
-        let released = git(&["show", &format!("{release}:{page}")]);
-        released.is_ok_and(|released| rust_blocks(&released).eq(rust_blocks(&today)))
-    };
-    // The filter leaves out added files.
-    let diff = ["diff", "--diff-filter=a", "-I^ *// ", release];
-    let changes = git(&[&diff[..], &["--", examples, ":!*.md"]].concat());
-    changes.is_ok_and(|changes| changes.is_empty()) && pages.iter().all(has_same_code)
-}
-
-fn rust_blocks(page: &str) -> impl Iterator<Item = &str> {
-    page.split("```").filter(|part| part.starts_with("rust"))
-}
-
-fn is_in_history(release: &str) -> bool {
-    let mut command = Command::new("git");
-    command
-        .args(["cat-file", "-e", &format!("{release}^{{commit}}")])
-        .current_dir(root());
-    command.output().is_ok_and(|output| output.status.success())
+    // Includes today's documents, because a choice of packages would change the features. This
+    // comes first, because it adds the new members to the lock file.
+    let mut documents = Command::new("cargo");
+    documents.args(["test", "--workspace", "--doc", "--no-fail-fast"]);
+    run_in_copy(documents, "the code in a document fails")?;
+    if changed.is_empty() {
+        return Ok(());
+    }
+    let mut examples = nextest::command(&format!("binary({TEST})"))?;
+    examples.args(["--test", TEST]);
+    run_in_copy(examples, "an example of a release fails")
 }
 
 fn take_programs(folder: &Path, release: &str) -> Result<(), String> {
-    fs::create_dir_all(folder).map_err(|error| format!("{}: {error}", folder.display()))?;
     let archive = folder.join("programs.tar");
     let mut pack = Command::new("git");
     pack.args(["archive", release, "--output"])
         .arg(&archive)
-        .args(PROGRAMS)
+        .arg("examples")
+        .args(PAGES)
         .current_dir(root());
     run_build(pack)?;
     let mut unpack = Command::new("tar");
@@ -119,32 +96,77 @@ fn take_programs(folder: &Path, release: &str) -> Result<(), String> {
     run_build(unpack)
 }
 
-/// Creates a copy of this workspace with the programs as further members. Its crates have the same
-/// relative paths and features, so cargo does not build them again.
-fn write_workspace(folder: &Path, release: &str) -> std::io::Result<()> {
-    let members = format!("\nmembers = [\"{OLD}/documents\", \"{OLD}/examples\", ");
-    let ours = fs::read_to_string(root().join("Cargo.toml"))?.replace("\nmembers = [", &members);
-    let profile = format!("[profile.dev.package.examples-{release}]\nopt-level = 0\n");
-    fs::write(folder.join("Cargo.toml"), ours + &profile)?;
-    fs::copy(root().join("Cargo.lock"), folder.join("Cargo.lock"))?;
-    let link = |room: &&str| symlink(root().join(room), folder.join(room));
-    ROOMS.iter().try_for_each(link)?;
-    write_packages(&folder.join(OLD), release)
+/// Compares only code and histories. Added files and comments do not count.
+fn has_todays_examples(release: &str) -> bool {
+    let diff = ["diff", "--diff-filter=a", "-I^ *//[/!]* ", release, "--"];
+    let files = ["examples/*.rs", "examples/*/histories/*"];
+    run_in(&root(), "git", &[&diff[..], &files].concat()).is_ok_and(|changes| changes.is_empty())
 }
 
-fn write_packages(folder: &Path, release: &str) -> std::io::Result<()> {
-    let examples = folder.join("examples/Cargo.toml");
-    // Today's workspace has a package and a test with these names.
-    let renamed = fs::read_to_string(&examples)?
+/// Gives the package names of its own, and turns its programs into modules of its test. So they are
+/// checked but not linked, and they do not replace today's programs.
+fn adapt_examples(folder: &Path, release: &str) -> io::Result<()> {
+    let mut test = fs::read_to_string(folder.join("tests/main.rs"))?;
+    let mut manifest = String::new();
+    for table in fs::read_to_string(folder.join("Cargo.toml"))?.split_inclusive("\n\n") {
+        let quoted: Vec<&str> = table.split('"').collect();
+        match quoted[..] {
+            [head, name, _, path, ..] if head.starts_with("[[bin]]") => test.push_str(&format!(
+                "#[allow(dead_code)]\n#[path = \"../{path}\"]\nmod {name}_program;\n"
+            )),
+            _ => manifest.push_str(table),
+        }
+    }
+    let manifest = manifest
         .replace("\"steadfast-examples\"", &format!("\"examples-{release}\""))
-        .replace("name = \"examples\"", "name = \"released_examples\"")
+        .replace("name = \"examples\"", &format!("name = \"{TEST}\""))
         .replace("[lib]", "[lib]\nname = \"steadfast_examples\"");
-    fs::write(examples, renamed)?;
-    let documents = folder.join("documents");
-    fs::create_dir_all(&documents)?;
+    fs::write(folder.join("Cargo.toml"), manifest)?;
+    fs::write(folder.join("tests/main.rs"), test)
+}
+
+/// Leaves out a page whose code is today's, or that of another release.
+fn write_documents(folder: &Path, releases: &[String]) -> io::Result<()> {
+    let mut source = String::new();
+    for (number, page) in PAGES.into_iter().enumerate() {
+        let mut tested = vec![code_of(&root().join(page))?];
+        for release in releases {
+            let code = code_of(&folder.join(release).join(page))?;
+            if !tested.contains(&code) {
+                tested.push(code);
+                source.push_str(&format!(
+                    "#[doc = include_str!(\"../{release}/{page}\")]\npub mod page_{number}_{release} {{}}\n"
+                ));
+            }
+        }
+    }
+    fs::create_dir_all(folder.join("documents"))?;
+    fs::write(folder.join("documents/Cargo.toml"), DOCUMENTS)?;
+    fs::write(folder.join("documents/lib.rs"), source)
+}
+
+fn code_of(page: &Path) -> io::Result<String> {
+    let page = fs::read_to_string(page)?;
+    let blocks = page.split("```").filter(|part| part.starts_with("rust"));
+    Ok(blocks.collect())
+}
+
+/// Creates a copy of this workspace with the programs as further members. Its crates have the same
+/// relative paths and features, so cargo does not build them again.
+fn write_workspace(folder: &Path, releases: &[String]) -> io::Result<()> {
+    let mut members = "\nmembers = [\"documents\", ".to_owned();
+    let mut manifest = fs::read_to_string(root().join("Cargo.toml"))?;
+    for release in releases {
+        members.push_str(&format!("\"{release}/examples\", "));
+        manifest.push_str(&format!(
+            "[profile.dev.package.examples-{release}]\nopt-level = 0\n"
+        ));
+    }
     fs::write(
-        documents.join("Cargo.toml"),
-        DOCUMENTS.replace("RELEASE", release),
+        folder.join("Cargo.toml"),
+        manifest.replace("\nmembers = [", &members),
     )?;
-    fs::write(documents.join("lib.rs"), DOCUMENTED)
+    fs::copy(root().join("Cargo.lock"), folder.join("Cargo.lock"))?;
+    let link = |room: &&str| symlink(root().join(room), folder.join(room));
+    ROOMS.iter().try_for_each(link)
 }

@@ -1,7 +1,7 @@
 """Plays steps on both servers until they differ."""
 
 import time
-from collections.abc import Callable, Iterable
+from collections.abc import Callable
 from dataclasses import dataclass, field
 
 import play_activity
@@ -11,6 +11,7 @@ import play_nexus
 import play_schedule
 import play_worker
 from compare import Difference, Pair
+from generate import Generator
 from known import explain
 from scene import Known, Scene
 from server import Answer, Refusal, Server
@@ -19,7 +20,7 @@ from steps import Step
 from views import STARTED
 
 # Chooses each step after a look at Temporal's side.
-Source = Callable[[Side], Iterable[Step]]
+Source = Callable[[Side], Generator | list[Step]]
 PLAYERS: dict[str, Callable[[Side, Step, str], Answer]] = {
     **play_client.STEPS,
     **play_worker.STEPS,
@@ -61,6 +62,7 @@ QUIET_S = 0.02  # if the sides agree
 HIDDEN_S = 0.15  # if they agree, but a running workflow task may hide new events
 KNOWN_S = 0.7  # if they have parted in a known way
 PATIENCE_S = 2.0  # if they differ, or if a server has work left
+LATE_S = 6.0  # if both: on a busy machine, a server does its work late
 # No step begins so shortly before a time-out, because the two would race.
 MARGIN_S = 0.5
 STEP_LIMIT_S = 60
@@ -71,6 +73,13 @@ class Result:
     steps: list[Step] = field(default_factory=list)
     faults: list[Difference] = field(default_factory=list)
     known: set[Known] = field(default_factory=set)
+    consequences: list[Difference] = field(default_factory=list)
+    planned: int = 0
+
+    @property
+    def compared(self) -> int:
+        """Counts the steps that were compared in full: not the one that ends the case early."""
+        return len(self.steps) - (bool(self.faults) or any(one.ends for one in self.known))
 
 
 class Case:
@@ -83,11 +92,12 @@ class Case:
     def play(self, source: Source) -> Result:
         result = Result(self.scene.steps)
         try:
-            for step in source(self.left):
+            steps = source(self.left)
+            result.planned = len(steps)
+            for step in steps:
                 self.scene.begin(step)
-                result.faults, known = self.settle(step, *self.send(step))
-                result.known |= known
-                if result.faults or any(one.ends for one in known):
+                result.faults, result.known, result.consequences = self.settle(step, *self.send(step))
+                if result.faults or any(one.ends for one in result.known):
                     break
         finally:
             for side in self.sides:
@@ -114,7 +124,7 @@ class Case:
         deadlines = (side.deadline() for side in self.sides)
         return any(deadline is not None and deadline < time.time() + MARGIN_S for deadline in deadlines)
 
-    def settle(self, step: Step, left: Answer, right: Answer) -> tuple[list[Difference], set[Known]]:
+    def settle(self, step: Step, left: Answer, right: Answer) -> tuple[list[Difference], set[Known], list[Difference]]:
         """Waits until the sides agree and rest, or until they have differed for long enough."""
         is_local = all(str(part).startswith(LOCAL) for part in (step, *step.commands))
         on_records = step.op.startswith(ON_RECORDS) or bool(step["pin"])
@@ -125,9 +135,9 @@ class Case:
                 changed = looked
             if on_records and self.left.refresh_records() | self.right.refresh_records():
                 changed = looked
-            faults, known = explain(self.scene, self.pair.differences(step.op, step.name, left, right))
+            faults, known, rest = explain(self.scene, self.pair.differences(step.op, step.name, left, right))
             if faults or self.is_busy():
-                is_local, on_records, wait = False, True, PATIENCE_S
+                is_local, on_records, wait = False, True, LATE_S if faults and self.is_busy() else PATIENCE_S
             elif any(one.ends for one in known):
                 wait = KNOWN_S
             elif is_local:
@@ -137,8 +147,8 @@ class Case:
             else:
                 wait = QUIET_S
             if looked - changed >= wait * self.pace.slowness or looked - began > STEP_LIMIT_S:
-                return faults, known
-            if wait == PATIENCE_S:
+                return faults, known, rest
+            if wait >= PATIENCE_S:
                 time.sleep(min(0.4, QUIET_S + (looked - changed) / 2))
             else:
                 time.sleep(max(0, changed + wait * self.pace.slowness - time.monotonic()))

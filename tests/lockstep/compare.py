@@ -28,6 +28,10 @@ class Difference(NamedTuple):
         return self.subject.partition("#")[0]
 
     @property
+    def field(self) -> str:
+        return self.kind.rpartition(".")[2]
+
+    @property
     def event_id(self) -> int:
         found = re.match(r"event (\d+)", self.where)
         return int(found[1]) if found else 0

@@ -1,8 +1,6 @@
 """Asks two servers the same generated filters, and compares codes, listed ids and counts."""
 
-import argparse
 import random
-import sys
 
 import grpc
 from filter_generator import generate
@@ -26,25 +24,3 @@ class Filters:
             if left != right:
                 differences.append(f"filter {query!r}: {left} / {right}")
         return differences
-
-
-def main() -> int:
-    parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("--left", required=True, help="address of Temporal")
-    parser.add_argument("--right", required=True, help="address of the server under test")
-    parser.add_argument("--seeds", default="1..100", help="A..B, both included")
-    args = parser.parse_args()
-    filters = Filters(grpc.insecure_channel(args.left), grpc.insecure_channel(args.right))
-    first, last = map(int, args.seeds.split(".."))
-    failed = 0
-    for seed in range(first, last + 1):
-        differences = filters.check(seed)
-        failed += bool(differences)
-        for line in differences:
-            print(f"seed {seed}: {line}", flush=True)
-    print(f"{last + 1 - first - failed} passed, {failed} failed")
-    return int(failed > 0)
-
-
-if __name__ == "__main__":
-    sys.exit(main())

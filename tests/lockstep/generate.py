@@ -72,6 +72,9 @@ class Generator:
         self.taste: dict[str, float] = {}  # Each seed likes other steps.
         self.banned: set[str] = set()  # options that the next step must not have
 
+    def __len__(self) -> int:
+        return self.length
+
     def __iter__(self) -> Iterator[Step]:
         waited = 0
         for _ in range(self.length):

@@ -1,40 +1,63 @@
-"""How activities differ on purpose. Each name begins a row in differences.md."""
+"""How activities differ on purpose. Each name begins a row in a page of differences."""
 
 import time
-from functools import partial
 
 from compare import Difference
 from normalise import show_duration
-from scene import Known, Scene, Sort
-from views import NO_RUN, activity_deadlines
+from scene import Rules, Scene, Sort
+from server import Message
+from views import Run, activity_deadlines
 
-listed = partial(Known, Sort.LISTED)
-
-
-def nothing_is_paused(scene: Scene, difference: Difference) -> bool:
-    return not any(activity.paused for activity in scene.runs(difference)[0].described.pending_activities)
+listed = Rules(Sort.LISTED)
+PENDING = r"(closed )?run\.pending_activities"
 
 
-def lost_time_out(scene: Scene, difference: Difference) -> bool:
-    """An activity of Temporal's reset run still waits after its deadline, and Steadfast has ended it."""
-    left, right = scene.runs(difference)
-    pending = [activity.activity_id for activity in right.described.pending_activities]
-    return left.is_from_reset and any(
-        deadline < time.time()
-        for one in left.described.pending_activities
-        if one.activity_id not in pending
-        for deadline in activity_deadlines(one, one.activity_options, one.scheduled_time)
-    )
+def states(runs: list[Run], activity: str) -> list[Message]:
+    return [one for run in runs for one in run.described.pending_activities if one.activity_id == activity]
 
 
-def attempt_was_reset(scene: Scene, _difference: Difference) -> bool:
+def our_activity(scene: Scene, found: Difference) -> Message:
+    return scene.ours(found).described.pending_activities[found.position]
+
+
+listed("Pending activities", rf"({PENDING}|act_options)\S*\.non_retryable_error_types = - / Final")
+listed("Search attributes of a standalone activity", r"(closed )?activity\.\S+\[LockstepKey\] = (\S+) / Keyword\2")
+
+
+@listed("Pending activities", rf"{PENDING}\.last_attempt_complete_time = - / now\+0.0h")
+def attempt_timed_out(scene: Scene, found: Difference) -> bool:
+    seen = states([*scene.earlier(found.name), scene.ours(found)], our_activity(scene, found).activity_id)
+    return any(one.last_failure.HasField("timeout_failure_info") for one in seen)
+
+
+@listed("`TemporalPauseInfo`", r"(closed )?run\S*\[TemporalPauseInfo\] = \S+ / -")
+def nothing_is_paused(scene: Scene, found: Difference) -> bool:
+    run = scene.theirs(found)
+    return not run.is_paused and not any(activity.paused for activity in run.described.pending_activities)
+
+
+@listed(
+    "Time-outs of a waiting activity after a reset of its workflow",
+    r"history: \w+ / ACTIVITY_TASK_TIMED_OUT = .*|run\.pending_activities\.activity_id = .*",
+    ends=True,
+)
+def lost_time_out(scene: Scene, found: Difference) -> bool:
+    """Steadfast has ended activities of the reset run, and only those that still wait after a deadline on Temporal."""
+    left = scene.theirs(found)
+    ended = [one for one in left.described.pending_activities if not states([scene.ours(found)], one.activity_id)]
+    ends = [min(activity_deadlines(one, one.activity_options, one.scheduled_time), default=None) for one in ended]
+    return left.is_from_reset and bool(ends) and all(end is not None and end < time.time() for end in ends)
+
+
+@listed(
+    "Running attempt of an activity whose attempts are reset",
+    r"act_(beat|fail|complete|cancel): NOT_FOUND / OK = .*"
+    r"|act_cancel: NOT_FOUND / INVALID_ARGUMENT = .* / unable to mark .*",
+    ends=True,
+)
+def attempt_was_reset(scene: Scene, found: Difference) -> bool:
     """The attempt that the step answers still runs, and has become attempt 1 since it began."""
-    attempts = [
-        one
-        for runs in scene.before
-        for one in runs.get(scene.step.name, NO_RUN).described.pending_activities
-        if one.activity_id == scene.step["id"]
-    ]
+    attempts = states(scene.earlier(found.name), scene.step["id"])
     return any(
         one.last_started_time.seconds
         and one.last_started_time == attempts[-1].last_started_time
@@ -43,71 +66,28 @@ def attempt_was_reset(scene: Scene, _difference: Difference) -> bool:
     )
 
 
-def heartbeat_was_reset(scene: Scene, difference: Difference) -> bool:
-    ours = scene.runs(difference)[1].described.pending_activities[difference.position]
-    return not ours.heartbeat_details.payloads and any(
-        step.op == "act_unpause" and step["beat"] for step in scene.steps
-    )
+@listed("Heartbeat that an operator resets", rf"{PENDING}\.last_heartbeat_time = - / now\+0.0h")
+def heartbeat_was_reset(scene: Scene, found: Difference) -> bool:
+    is_reset = any(step.op == "act_unpause" and step["beat"] for step in scene.steps)
+    return is_reset and not our_activity(scene, found).heartbeat_details.payloads
 
 
-def has_current_options(scene: Scene, difference: Difference) -> bool:
+@listed("Task of an activity whose options were changed", r"act_poll\.\w+_timeout = .*")
+def has_current_options(scene: Scene, found: Difference) -> bool:
     """Steadfast's task has the time-out that Temporal's description shows."""
-    field = difference.kind.partition(".")[2]
-    return any(
-        one.activity_id == scene.step["id"] and show_duration(getattr(one.activity_options, field)) == difference.right
-        for one in scene.before[-1].get(difference.name, NO_RUN).described.pending_activities
-    )
+    options = [one.activity_options for one in states(scene.earlier(found.name)[-1:], scene.step["id"])]
+    return any(show_duration(getattr(one, found.field)) == found.right for one in options)
 
 
-def was_queued_before_change(scene: Scene, difference: Difference) -> bool:
-    return scene.step.op == "act_options" and scene.step["id"] in scene.before[-1][difference.name].ready_activities()
+@listed("Task of an activity whose options were changed", rf"{PENDING}\.scheduled_time = \S+ / now\+0.0h", ends=True)
+def stays_queued(scene: Scene, found: Difference) -> bool:
+    runs = scene.earlier(found.name)[-1], scene.ours(found)
+    return scene.step.op == "act_options" and all(scene.step["id"] in run.ready_activities() for run in runs)
 
 
-def changed_while_paused(scene: Scene, difference: Difference) -> bool:
-    theirs = scene.runs(difference)[0].described.pending_activities[difference.position]
-    return bool(theirs.paused) and any(
-        step.op == "act_options" and step["id"] == theirs.activity_id for step in scene.steps
-    )
-
-
-ALL = [
-    listed(
-        "Pending activities",
-        r"((closed )?run\.pending_activities|act_options)\S*"
-        r"(non_retryable_error_types|last_attempt_complete_time) = - / .*",
-    ),
-    listed("`TemporalPauseInfo`", r"(closed )?run\S*\[TemporalPauseInfo\] = \S+ / -", nothing_is_paused),
-    listed(
-        "Search attributes of a standalone activity",
-        r"(closed )?activity\.info\.search_attributes\S* = (\S+) / Keyword\2",
-    ),
-    listed(
-        "Time-outs of a waiting activity after a reset of its workflow",
-        r"history: \w+ / ACTIVITY_TASK_TIMED_OUT = .*|run\.pending_activities\.activity_id = .*",
-        lost_time_out,
-        ends=True,
-    ),
-    listed(
-        "Running attempt of an activity whose attempts are reset",
-        r"act_(beat|fail|complete|cancel): NOT_FOUND / (OK|INVALID_ARGUMENT) = .*",
-        attempt_was_reset,
-        ends=True,
-    ),
-    listed(
-        "Heartbeat that an operator resets",
-        r"(closed )?run\.pending_activities\.last_heartbeat_time = - / .*",
-        heartbeat_was_reset,
-    ),
-    listed("Task of an activity whose options were changed", r"act_poll\.\w+_timeout = .*", has_current_options),
-    listed(
-        "Task of an activity whose options were changed",
-        r"run\.pending_activities\.scheduled_time = \S+ / now\+0.0h",
-        was_queued_before_change,
-        ends=True,
-    ),
-    listed(
-        "Paused activity whose options are changed",
-        r"(closed )?run\.pending_activities\.last_failure\S* = - / .*",
-        changed_while_paused,
-    ),
-]
+@listed("Paused activity whose options are changed", rf"{PENDING}\.last_failure\S* = - / .*")
+def keeps_last_failure(scene: Scene, found: Difference) -> bool:
+    ours = our_activity(scene, found)
+    is_changed = any(step.op == "act_options" and step["id"] == ours.activity_id for step in scene.steps)
+    seen = states(scene.earlier(found.name), ours.activity_id)
+    return bool(ours.paused) and is_changed and scene.confirms(found, seen, "pending_activities")

@@ -14,8 +14,6 @@ from generate import Activities, Generator, Schedules
 from generate_deployments import Deployments
 from generate_nexus import Nexus
 from generate_workflows import Pauses, Workflows
-from known import unlisted
-from scene import Known, Sort
 from server import Server
 from shrink import shrink
 from steps import parse_list, show_list
@@ -31,6 +29,14 @@ GENERATORS: dict[str, type[Generator]] = {
 AREAS = [*GENERATORS, "filters"]
 # Some effects show in no call, so a step can overtake them. A difference counts if slower plays differ too.
 SLOWNESS = (1, 3, 6)
+LISTS = "lists"
+STABLE_SEEDS = [1, 2, 3, 4, 5, 6]
+# A known difference can end a case early. An area with this many cases must compare this share of its steps.
+FLOOR_CASES, FLOOR = 50, 0.75
+# CI has as few as two cases in an area, and a false alarm may end one of them at once.
+STABLE_FLOOR = 0.4
+# A race in Steadfast passes its replay, so a run with this many cases may replay only this share of them.
+LONG_RUN_CASES, REPLAYS_MAX = 200, 0.05
 
 
 def say(text: str) -> None:
@@ -39,55 +45,48 @@ def say(text: str) -> None:
 
 @dataclass
 class Verdict:
-    """What the cases of one seed, or one list of steps, have shown."""
+    """What one case has shown: an area of a seed, or a list of steps."""
 
+    area: str
     name: str
-    failures: list[Result] = field(default_factory=list)
+    result: Result = field(default_factory=Result)
     wrong_filters: list[str] = field(default_factory=list)
-    known: set[Known] = field(default_factory=set)
-    steps: int = 0
     replayed: bool = False
 
     @property
     def failed(self) -> bool:
-        return bool(self.failures or self.wrong_filters)
+        return bool(self.result.faults or self.wrong_filters)
+
+
+def areas_of(seed: int) -> list[str]:
+    """Any six seeds in a row play each area at least twice."""
+    return ["workflows", "filters", ("schedules", "activities")[seed % 2], ("pauses", "deployments", "nexus")[seed % 3]]
 
 
 class Tester:
-    def __init__(self, left: str, right: str, areas: list[str], has_seeds: bool) -> None:
+    def __init__(self, left: str, right: str, has_filters: bool) -> None:
         self.servers = Server(left, "lockstep-left"), Server(right, "lockstep-right")
         for server in self.servers:
             server.prepare()
-        self.areas = areas
-        has_filters = has_seeds and "filters" in (areas or AREAS)
         self.filters = Filters(*(server.channel for server in self.servers)) if has_filters else None
 
-    def judge(self, verdict: Verdict, source: Source) -> None:
+    def check(self, case: tuple[str, str]) -> Verdict:
+        area, text = case
+        verdict = Verdict(area, f"'{text}'" if area == LISTS else f"{area} of seed {text}")
+        if self.filters and area == "filters":
+            verdict.wrong_filters = self.filters.check(int(text))
+            for line in verdict.wrong_filters:
+                say(f"{verdict.name}: {line}")
+            return verdict
+        source: Source = (lambda _: parse_list(text)) if area == LISTS else partial(GENERATORS[area], int(text))
         for slowness in SLOWNESS:
-            result = Case(self.servers, slowness).play(source)
+            verdict.result = result = Case(self.servers, slowness).play(source)
             if not result.faults:
                 break
             # `cargo xtask test` shows lines that begin with RETRIED, even if the step passes.
             label = "FAILED" if slowness == SLOWNESS[-1] else "RETRIED"
             say(f"{label} {verdict.name}, slowness {slowness}, step {len(result.steps)}: {str(result.faults[0]):.200}")
             verdict.replayed = True
-        else:
-            verdict.failures.append(result)
-        verdict.known |= result.known
-        verdict.steps += len(result.steps)
-
-    def check(self, seed_or_steps: int | str) -> Verdict:
-        if isinstance(seed_or_steps, str):
-            verdict = Verdict(f"'{seed_or_steps}'")
-            self.judge(verdict, lambda _: parse_list(seed_or_steps))
-            return verdict
-        verdict = Verdict(f"seed {seed_or_steps}")
-        for area in self.areas or ["workflows", "activities" if seed_or_steps % 2 else "schedules"]:
-            if area in GENERATORS:
-                self.judge(verdict, partial(GENERATORS[area], seed_or_steps))
-        verdict.wrong_filters = self.filters.check(seed_or_steps) if self.filters else []
-        for line in verdict.wrong_filters:
-            say(f"{verdict.name}: {line}")
         return verdict
 
     def report(self, shrink_s: float, failures: list[tuple[str, Result]]) -> str:
@@ -107,18 +106,35 @@ class Tester:
         return "\n   ".join(lines)
 
 
-def summarise(verdicts: list[Verdict]) -> None:
-    for known, count in Counter(known for verdict in verdicts for known in verdict.known).most_common():
-        say(f"{count:5} {known.sort.value}: {known.name}{' (ends the case)' if known.ends else ''}")
-    passed = [verdict for verdict in verdicts if not verdict.failed]
-    met = Counter(sort for verdict in passed for sort in {known.sort for known in verdict.known})
-    say(
-        f"lockstep: {len(passed)} passed, {len(verdicts) - len(passed)} failed, "
-        f"{sum(v.steps for v in verdicts)} steps, {sum(v.replayed for v in verdicts)} needed a replay; "
-        f"of those that passed, {met[Sort.LISTED]} met a listed difference, "
-        f"{met[Sort.NEWER]} a change of Temporal 1.32, "
-        f"and {met[Sort.FALSE_ALARM]} a known false alarm"
+def share(verdicts: list[Verdict]) -> tuple[float, str]:
+    """Returns the share of the planned steps that were compared, as a number and in words."""
+    compared, planned = sum(v.result.compared for v in verdicts), sum(v.result.planned for v in verdicts)
+    part = compared / planned if planned else 1
+    return part, f"{compared} of {planned} steps compared ({part:.0%})"
+
+
+def summarise(verdicts: list[Verdict], is_stable: bool) -> bool:
+    """Prints the counts. Returns whether the run passes."""
+    for known, count in Counter(known for verdict in verdicts for known in verdict.result.known).most_common():
+        hidden = sum(len(v.result.consequences) for v in verdicts if known in v.result.known)
+        end = f" (ends the case; {hidden} differences taken as its consequences)" if known.ends else ""
+        say(f"{count:5} {known.sort.value}: {known.name}{end}")
+    played = [verdict for verdict in verdicts if verdict.area != "filters"]
+    is_long, replayed = len(played) >= LONG_RUN_CASES, sum(verdict.replayed for verdict in played)
+    broken = [f"more than {REPLAYS_MAX:.0%} of the cases needed a replay"] * (
+        is_long and replayed > REPLAYS_MAX * len(played)
     )
+    for area in sorted({verdict.area for verdict in played}):
+        cases = [verdict for verdict in played if verdict.area == area]
+        part, words = share(cases)
+        say(f"{area}: {len(cases)} cases, {words}")
+        floor = FLOOR if len(cases) >= FLOOR_CASES else STABLE_FLOOR if is_stable else 0
+        broken += [f"less than {floor:.0%} of the steps of {area} were compared"] * (part < floor)
+    for line in broken:
+        say(f"FAILED: {line}")
+    failed = sum(verdict.failed for verdict in verdicts)
+    say(f"lockstep: {len(verdicts) - failed} passed, {failed} failed, {replayed} needed a replay, {share(played)[1]}")
+    return not failed and not broken
 
 
 def seeds(text: str) -> list[int]:
@@ -137,31 +153,30 @@ def main() -> int:
     parser.add_argument("--right", required=True, help="address of Steadfast")
     parser.add_argument("--seeds", type=seeds, default=[], help="such as 7,20..30; both ends are included")
     parser.add_argument("--steps", action="append", default=[], help="play this list of steps; repeatable")
-    parser.add_argument("--file", type=Path, help="play each line of this file as a list of steps")
+    parser.add_argument("--stable", action="store_true", help="play what CI plays: seeds for each area, and cases.txt")
     parser.add_argument("--area", action="append", choices=AREAS, help="play only this part of each seed; repeatable")
     parser.add_argument("--jobs", type=int, default=12, help="cases at a time")
     parser.add_argument("--shrink", type=float, default=60, help="seconds of shrinking for each kind of difference")
     args = parser.parse_args()
-    lines = args.file.read_text().splitlines() if args.file else []
-    work = [*args.seeds, *args.steps, *(line for line in lines if line and not line.startswith("#"))]
+    lines = Path(__file__).with_name("cases.txt").read_text().splitlines() if args.stable else []
+    args.seeds += STABLE_SEEDS * args.stable
+    work = [(area, str(seed)) for seed in args.seeds for area in args.area or areas_of(seed)]
+    work += [(LISTS, line) for line in [*args.steps, *lines] if line and not line.startswith("#")]
     if not work:
-        parser.error("nothing to play: give --seeds, --steps or --file")
-    if missing := unlisted():
-        sys.exit(f"differences.md has no row for {missing}; add the row, or remove the rule")
-    tester = Tester(args.left, args.right, args.area or [], bool(args.seeds))
+        parser.error("nothing to play: give --seeds, --steps or --stable")
+    tester = Tester(args.left, args.right, any(area == "filters" for area, _ in work))
     verdicts: list[Verdict] = []
     kinds: dict[str, list[tuple[str, Result]]] = {}
     with ThreadPoolExecutor(args.jobs) as pool:
         for verdict in pool.map(tester.check, work):
             verdicts.append(verdict)
-            for result in verdict.failures:
-                kinds.setdefault(result.faults[0].kind, []).append((verdict.name, result))
+            if faults := verdict.result.faults:
+                kinds.setdefault(faults[0].kind, []).append((verdict.name, verdict.result))
             if len(verdicts) % 100 == 0:
                 say(f"{len(verdicts)} of {len(work)} played, {sum(one.failed for one in verdicts)} failed")
         for report in pool.map(partial(tester.report, args.shrink), kinds.values()):
             say(report)
-    summarise(verdicts)
-    return int(any(verdict.failed for verdict in verdicts))
+    return int(not summarise(verdicts, args.stable))
 
 
 if __name__ == "__main__":

@@ -1,15 +1,24 @@
 """The facts by which a known difference is recognised."""
 
 import re
-from collections.abc import Callable
+from collections.abc import Callable, Iterable
 from dataclasses import dataclass, field
 from enum import Enum
 
 from compare import Difference
+from normalise import Normaliser
 from server import Message
 from side import Side
 from steps import Step
-from views import Run
+from views import NO_RUN, Record, Run
+
+
+def label_in(payloads: Message) -> str:
+    return str(payloads.payloads[0].data.decode().strip('"'))
+
+
+def number_of(label: str) -> int:
+    return int(label.removeprefix("step"))
 
 
 @dataclass
@@ -22,24 +31,64 @@ class Scene:
     # For each step: whether Temporal refused it, and Temporal's newest runs before it.
     refused: list[bool] = field(default_factory=list)
     before: list[dict[str, Run]] = field(default_factory=list)
+    records_before: dict[str, Record] = field(default_factory=dict)
     explained: dict[Difference, "Known"] = field(default_factory=dict)
 
     def begin(self, step: Step) -> None:
         self.steps.append(step)
         self.refused.append(False)
         self.before.append({name: self.left.run(name) for name in self.left.workflows})
+        self.records_before = dict(self.left.records)
 
     @property
     def step(self) -> Step:
         return self.steps[-1]
 
-    def runs(self, difference: Difference) -> tuple[Run, Run]:
-        name, _, number = difference.subject.partition("#")
-        return self.left.run(name, number), self.right.run(name, number)
+    @property
+    def worker(self) -> str:
+        """The version that the worker of this step reports, such as `d1`."""
+        return (self.step["as"] or self.left.taker.get(self.step.name, "")).replace("none", "")
 
-    def sender(self, payloads: Message) -> Step:
-        """Returns the step whose label is in these payloads."""
-        return self.steps[int(payloads.payloads[0].data.strip(b'"').removeprefix(b"step")) - 1]
+    def theirs(self, found: Difference) -> Run:
+        return self.left.run(found.name, found.subject.partition("#")[2])
+
+    def ours(self, found: Difference) -> Run:
+        return self.right.run(found.name, found.subject.partition("#")[2])
+
+    def caller(self, found: Difference) -> Step:
+        """Returns the step that this answer belongs to."""
+        label = found.where.partition(" ")[0]
+        return self.steps[number_of(label) - 1] if label.startswith("step") else self.step
+
+    def earlier(self, workflow: str) -> list[Run]:
+        """Returns Temporal's newest run before each step."""
+        return [runs.get(workflow, NO_RUN) for runs in self.before]
+
+    def routings(self) -> list[Message]:
+        """Returns the routing of each deployment on Temporal."""
+        records = [record for record in self.left.records.values() if record.kind == "deployment"]
+        return [record.described.worker_deployment_info.routing_config for record in records]
+
+    def leaves(self, message: Message) -> dict[str, str]:
+        return dict(Normaliser(self.left).leaves(message))
+
+    def confirms(self, found: Difference, messages: Iterable[Message], below: str = "") -> bool:
+        """Returns whether one of Temporal's messages has Steadfast's value, at the path that follows `below`."""
+        path = found.kind.rpartition(below)[2] if below else found.kind[found.kind.index(".") :]
+        leaves = (leaf for message in messages for leaf in self.leaves(message).items())
+        return any((re.sub(r"\[\d+\]", "", at), text) == (path, found.right) for at, text in leaves)
+
+    def commands(self, *ops: str) -> list[Step]:
+        return [command for step in self.steps for command in step.commands if command.op in ops]
+
+    def taken(self, *ops: str) -> list[str]:
+        """Returns the labels of the steps of these kinds that Temporal has not refused."""
+        return [f"step{at + 1}" for at, step in enumerate(self.steps) if step.op in ops and not self.refused[at]]
+
+    def request_id(self, payloads: Message) -> str:
+        """Returns the request id of the step whose label is in these payloads."""
+        label = label_in(payloads)
+        return self.steps[number_of(label) - 1]["request"] or label
 
     def repeats(self, *keys: str) -> bool:
         """Returns whether an earlier call like the current one was taken, with the same values of these options."""
@@ -53,19 +102,38 @@ class Scene:
 
 
 class Sort(Enum):
-    LISTED = "listed difference"  # has a row in differences.md
+    LISTED = "listed difference"  # has a row in a page of differences
     NEWER = "change of Temporal 1.32"  # Steadfast follows 1.32, but the server on the left is 1.31.
     FALSE_ALARM = "false alarm"  # Temporal can differ from itself in this way.
 
 
-@dataclass(frozen=True)
+Condition = Callable[[Scene, Difference], bool]
+
+
+@dataclass(eq=False)
 class Known:
+    """A rule. Its pattern or its condition must say what Steadfast answers; `test_known.txt` proves that."""
+
     sort: Sort
     name: str
     pattern: str  # matches the whole of "KIND = LEFT / RIGHT"
-    condition: Callable[[Scene, Difference], bool] | None = None
-    ends: bool = False  # The states have parted, so the case ends.
+    ends: bool  # The states have parted, so the case ends.
+    condition: Condition | None = None
 
-    def explains(self, scene: Scene, difference: Difference) -> bool:
-        matches = re.fullmatch(self.pattern, str(difference), re.DOTALL)
-        return bool(matches) and (self.condition is None or self.condition(scene, difference))
+    def __call__(self, condition: Condition) -> Condition:
+        self.condition = condition
+        return condition
+
+    def explains(self, scene: Scene, found: Difference) -> bool:
+        matches = re.fullmatch(self.pattern, str(found), re.DOTALL)
+        return bool(matches) and (self.condition is None or self.condition(scene, found))
+
+
+class Rules(list[Known]):
+    def __init__(self, sort: Sort) -> None:
+        self.kind = sort
+
+    def __call__(self, name: str, pattern: str, ends: bool = False) -> Known:
+        """Adds a rule. As a decorator, it takes the function as its condition."""
+        self.append(Known(self.kind, name, pattern, ends))
+        return self[-1]

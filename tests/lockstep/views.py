@@ -6,6 +6,7 @@ from dataclasses import dataclass, field
 
 from server import Message
 from temporalio.api.enums.v1 import EventType
+from temporalio.api.history.v1 import HistoryEvent
 from temporalio.api.workflowservice.v1 import DescribeWorkflowExecutionResponse
 
 # Values in the enums for the states of runs, tasks and activities.
@@ -134,6 +135,14 @@ class Run(View):
     @property
     def info(self) -> Message:
         return self.described.workflow_execution_info
+
+    @property
+    def versioning(self) -> Message:
+        return self.info.versioning_info
+
+    @property
+    def started(self) -> Message:
+        return (self.events or [HistoryEvent()])[0].workflow_execution_started_event_attributes
 
     @property
     def task(self) -> Message:

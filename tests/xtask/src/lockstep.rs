@@ -2,7 +2,7 @@
 
 use crate::bench::Cluster;
 use crate::jepsen::SKIPPED;
-use crate::program::cargo;
+use crate::program::{cargo, run_command};
 use crate::temporal::DevServer;
 use crate::{root, say, sdks, target_dir};
 use std::fs;
@@ -11,9 +11,6 @@ use std::path::{Path, PathBuf};
 use std::process::{Command, ExitCode};
 
 const USUAL_SEEDS: &str = "1..100";
-
-/// Seeds that pass on a busy machine too.
-const STABLE_SEEDS: &str = "1..8";
 
 const AREAS: [&str; 7] = [
     "workflows",
@@ -34,7 +31,7 @@ pub(crate) struct LockstepArgs {
     /// Play this list of steps, such as 'start a; poll a; complete a | timer t1'; repeatable
     #[arg(long)]
     steps: Vec<String>,
-    /// Play what CI plays: a few seeds, and tests/lockstep/cases.txt
+    /// Play what CI plays: seeds for each area, and tests/lockstep/cases.txt
     #[arg(long, conflicts_with = "seeds")]
     stable: bool,
     /// Play only this part of each seed; repeatable
@@ -57,6 +54,7 @@ pub(crate) struct LockstepArgs {
 /// Installs, builds and plays. Returns the tester's verdict, so that its counts are the last line.
 pub(crate) fn run(args: &LockstepArgs) -> Result<ExitCode, String> {
     sdks::install()?;
+    run_command(python("test_known.py"), "the tests of the rules failed")?;
     let temporal = target_dir().join("sdk/temporal/bin/temporal");
     if !temporal.exists() {
         let why = "the Temporal server comes with micromamba, which is missing";
@@ -102,18 +100,21 @@ fn start_temporal(program: &Path) -> io::Result<DevServer> {
     DevServer::start(program, "lockstep", &options)
 }
 
-fn tester(args: &LockstepArgs) -> Command {
-    let folder = root().join("tests/lockstep");
+fn python(file: &str) -> Command {
     let mut command = Command::new(target_dir().join("sdk/python/bin/python"));
+    command.arg(root().join("tests/lockstep").join(file));
     command
-        .arg(folder.join("run.py"))
+}
+
+fn tester(args: &LockstepArgs) -> Command {
+    let mut command = python("run.py");
+    command
         .args(["--jobs", &args.jobs.to_string()])
         .args(["--shrink", &args.shrink.to_string()])
         .args(args.steps.iter().flat_map(|steps| ["--steps", steps]))
         .args(args.area.iter().flat_map(|area| ["--area", area]));
     if args.stable {
-        command.args(["--seeds", STABLE_SEEDS, "--file"]);
-        command.arg(folder.join("cases.txt"));
+        command.arg("--stable");
     } else if args.seeds.is_some() || args.steps.is_empty() {
         command.args(["--seeds", args.seeds.as_deref().unwrap_or(USUAL_SEEDS)]);
     }

@@ -77,11 +77,11 @@ pub mod node {
 
 #[doc(hidden)]
 pub mod outgoing {
-    pub use steadfast_server::outgoing::Outbound;
+    pub use steadfast_server::leader::outgoing::Outbound;
 }
 
 pub mod queries {
-    pub use steadfast_server::queries::{QueryAnswer, QueryError, QueryTask};
+    pub use steadfast_server::leader::queries::{QueryAnswer, QueryError, QueryTask};
 }
 
 pub mod restore {
@@ -91,12 +91,13 @@ pub mod restore {
 }
 
 pub mod shard {
-    pub use steadfast_server::shard::{
-        Class, Exchange, ForwardedPoll, LeaderLoad, Leadership, Machine, OpenPoll, Poll, Polled,
-        RaiseError, Seed, Shard, ShardLoops, ShardParts, StateRecord, Unavailable, View,
-    };
+    pub use steadfast_server::leader::{LeaderLoad, Polled};
     #[doc(hidden)]
-    pub use steadfast_server::shard::{LeaderLoad as Bustle, look_twice};
+    pub use steadfast_server::leader::{LeaderLoad as Bustle, look_twice};
+    pub use steadfast_server::shard::{
+        Class, Exchange, ForwardedPoll, Leadership, Machine, OpenPoll, Poll, RaiseError, Seed,
+        Shard, ShardLoops, ShardParts, StateRecord, Unavailable, View,
+    };
 }
 
 pub mod sizes {
@@ -111,6 +112,6 @@ pub mod telemetry {
 
 pub mod updates {
     #[doc(hidden)]
-    pub use steadfast_server::updates::WaitOutcome as Waited;
-    pub use steadfast_server::updates::{Updates, WaitOutcome, Waiter};
+    pub use steadfast_server::leader::updates::WaitOutcome as Waited;
+    pub use steadfast_server::leader::updates::{Updates, WaitOutcome, Waiter};
 }

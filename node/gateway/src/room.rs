@@ -145,11 +145,8 @@ impl Room {
         };
         // The thread keeps the turn, because it goes on when the client has left.
         let turn = turn.acquire_owned().await;
-        let done = tokio::task::spawn_blocking(move || (work(), drop(turn)).0).await;
-        done.map_err(|error| match error.try_into_panic() {
-            Ok(panic) => std::panic::resume_unwind(panic),
-            Err(_) => Status::unavailable("the node stops"),
-        })
+        let done = steadfast_net::blocking(move || (work(), drop(turn)).0).await;
+        done.map_err(|_| Status::unavailable("the node stops"))
     }
 }
 

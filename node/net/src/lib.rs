@@ -6,6 +6,7 @@
 //! Dialer   --> Stream     --> gRPC channel, or HttpConnection
 //! ```
 
+mod blocking;
 mod connection;
 mod dial;
 mod handshake;
@@ -16,6 +17,7 @@ mod origin;
 mod pem;
 mod tls;
 
+pub use blocking::blocking;
 pub use connection::Connection;
 pub use dial::{Dialer, Duplex, Stream};
 pub use handshake::Port;

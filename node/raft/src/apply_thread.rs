@@ -115,14 +115,7 @@ pub(crate) async fn blocking<R: Send + 'static>(
     work: impl FnOnce() -> R + Send + 'static,
 ) -> io::Result<R> {
     match mode {
-        ApplyMode::Thread => {
-            tokio::task::spawn_blocking(work)
-                .await
-                .map_err(|error| match error.try_into_panic() {
-                    Ok(panic) => std::panic::resume_unwind(panic),
-                    Err(cancelled) => io::Error::other(cancelled),
-                })
-        }
+        ApplyMode::Thread => steadfast_net::blocking(work).await,
         ApplyMode::Inline => Ok(work()),
     }
 }

@@ -66,7 +66,7 @@ pub(crate) use stack::bearer;
 
 use self::service::Handlers;
 use crate::access::Security;
-use crate::matching::{QueueRates, SeenPoller};
+use crate::leader::matching::{QueueRates, SeenPoller};
 use crate::shard::{Class, Shard, View};
 use bytes::Bytes;
 use prost::Message;
@@ -166,6 +166,11 @@ impl NamespaceFence {
 impl Api {
     fn new(shard: Shard) -> Self {
         Self { shard }
+    }
+
+    /// Returns the number of the open namespace that a request names.
+    pub(crate) async fn namespace_number(&self, name: &str) -> Result<NamespaceNumber, Status> {
+        Ok(self.namespace(name, RequiredState::Open).await?.number)
     }
 
     /// Returns the namespace that a request names. If this node's state does not have the name,
@@ -293,14 +298,14 @@ impl Api {
     pub(crate) fn pollers(&self, queue: &QueueKey) -> Vec<PollerInfo> {
         let pollers = self
             .shard
-            .as_leader(|office| office.matching.pollers(queue));
+            .as_leader(|leader| leader.matching.pollers(queue));
         let pollers = pollers.unwrap_or_default();
         pollers.into_iter().map(poller_info).collect()
     }
 
     /// Returns the rates of a queue. Only the leader knows them.
     pub(crate) fn queue_rates(&self, queue: &QueueKey) -> QueueRates {
-        let rates = self.shard.as_leader(|office| office.matching.rates(queue));
+        let rates = self.shard.as_leader(|leader| leader.matching.rates(queue));
         rates.unwrap_or_default()
     }
 

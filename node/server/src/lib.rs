@@ -3,33 +3,23 @@
 //! **This crate is internal.** Each item can change in any release. `pub` only means that the command
 //! line, the simulator or a test needs the item. The crate `steadfast` has what was released.
 //!
-//! Reading order: [`node`] (start and stop), [`shard`] (proposals, apply, reads), `matching`,
-//! `timers`, `outbox`, [`queries`] (work that only the leader does), [`api`] (the gRPC services),
-//! [`access`] (keys and roles), [`config`] (the options), [`http`] (health and metrics), [`restore`]
-//! (creates a new cluster from a backup).
+//! Reading order: [`node`] (start and stop), [`shard`] (proposals, apply, reads), [`leader`] (the loops
+//! above the shard), [`api`] (the gRPC services), [`access`] (keys and roles), [`config`] (the options),
+//! [`http`] (health and metrics), [`restore`] (creates a new cluster from a backup).
 
 pub mod access;
 pub mod api;
-mod batch;
 pub mod clock;
 pub mod config;
 pub mod dynamic_config;
 pub mod entropy;
 pub mod http;
-mod matching;
-mod nexus_tasks;
+pub mod leader;
+mod limiter;
 pub mod node;
 pub mod open_files;
-mod outbox;
-pub mod outgoing;
-pub mod queries;
 mod readers;
 pub mod restore;
 pub mod shard;
 pub mod sizes;
 pub mod telemetry;
-pub mod time_skipping;
-mod timers;
-pub mod updates;
-mod version_pollers;
-mod workers;

@@ -13,6 +13,7 @@ use crate::api::{Admin, Services};
 use crate::clock::{Clock, RealClock};
 use crate::entropy::{Entropy, OsEntropy};
 use crate::http::{Pages, Web};
+use crate::leader::outgoing::http::HttpOutbound;
 use crate::open_files::{self, ConnectionLimits, Ports};
 use crate::shard::{Seed, Shard, ShardParts, StateRecord};
 use crate::sizes::Sizes;
@@ -367,7 +368,7 @@ impl Node {
             callers.map(|it| Arc::new(Callers::new(it, shard.clone(), security.dialer())));
         let mut grpc = None;
         if grpc_listener.is_some() || http.is_some() {
-            shard.set_outbound(Arc::new(crate::outgoing::http::HttpOutbound::default()));
+            shard.set_outbound(Arc::new(HttpOutbound::default()));
             let services = Services::new(shard.clone(), admin, &security, callers.clone()).await;
             if let Some(http) = http {
                 let health =

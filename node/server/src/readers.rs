@@ -9,8 +9,9 @@ use std::num::NonZero;
 use std::sync::Arc;
 use steadfast_engine::Fault;
 use steadfast_engine::budget::{Budget, SLICE_STEPS};
+use steadfast_net::blocking;
 use tokio::sync::{Semaphore, SemaphorePermit};
-use tokio::task::{spawn_blocking, yield_now};
+use tokio::task::yield_now;
 
 /// The slices that a read gets in the short lane. They suffice for a full page of a list.
 const SHORT_SLICES: usize = 4;
@@ -160,15 +161,16 @@ impl Readers {
             return Ok(work());
         }
         let thread = self.queue(lane).threads.clone().acquire_owned().await;
-        let done = spawn_blocking(move || {
+        let done = blocking(move || {
             // The thread is taken until the slice ends, even if the caller has left.
             let _thread = thread;
             work()
         });
-        done.await.map_err(|error| match error.try_into_panic() {
-            Ok(panic) => std::panic::resume_unwind(panic),
-            Err(_) => Unavailable::Stopping.into(),
-        })
+        done.await.map_err(|_| Unavailable::Stopping.into())
+    }
+
+    pub(crate) fn has_threads(&self) -> bool {
+        self.has_threads
     }
 
     fn queue(&self, lane: Lane) -> &Queue {

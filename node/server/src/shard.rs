@@ -2,21 +2,19 @@
 //!
 //! ```text
 //! propose --> propose::run (stamps, batches) --> raft --> apply::Machine (engine, store)
-//!                                                           --> replies, effect::release
+//!                                                           --> replies, effects --> Duties
 //! read    --> raft's read index --> applied --> View
-//! poll    --> matching <-- effects
 //! ```
 //!
-//! [`Core`] has what every node has. `office::Office` has what only a leader has; `lead::run`
-//! begins and ends it.
+//! `Core` has what every node has. `Office` has what only a leader has; `lead::run` begins and ends
+//! it. The shard reaches the code above it only through `Duties`.
 
 pub(crate) mod admission;
 mod apply;
 mod brake;
 mod candidacy;
-mod claim;
 mod delivery;
-mod direct;
+mod duties;
 mod effect;
 mod embedded;
 mod exchange;
@@ -31,7 +29,6 @@ mod office;
 mod overview;
 mod parts;
 mod pending;
-mod poll;
 mod propose;
 mod read;
 mod recent;
@@ -43,33 +40,34 @@ mod watchers;
 mod work_metrics;
 mod worker_polls;
 
-pub(crate) use crate::matching::DirectTask;
 pub use apply::Machine;
-pub use embedded::{LeaderLoad, look_twice};
+pub(crate) use duties::{Claimed, Duties, Work};
+pub(crate) use effect::token;
 pub use exchange::Exchange;
 pub use forwarded::ForwardedPoll;
 pub use item::{LogItem, decode as decode_item};
+pub(crate) use loops::run_all;
+pub(crate) use lost_tasks::watch as watch_lost_tasks;
+pub(crate) use mark::propose as propose_marks;
 pub(crate) use office::Office;
 pub use parts::{Seed, ShardParts};
-pub(crate) use poll::Found;
-pub use poll::{Poll, Polled};
 pub(crate) use record::convert_changes;
 pub use record::{StateRecord, View};
 pub use steadfast_raft::Leadership;
 pub use unavailable::Unavailable;
 pub use versions::RaiseError;
-pub use worker_polls::OpenPoll;
+pub(crate) use work_metrics::time_in_queue;
 pub(crate) use worker_polls::worker_key;
+pub use worker_polls::{OpenPoll, Poll};
 
 use crate::clock::ClusterTime;
 use crate::entropy::Entropy;
 use crate::readers::Readers;
 use crate::sizes::Sizes;
 use crate::telemetry::Telemetry;
-use crate::updates::Updates;
 use arc_swap::ArcSwapOption;
-use delivery::Deliveries;
-use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use parts::{Health, TaskDelivery};
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 use steadfast_engine::id::{PollId, RunRef};
@@ -100,7 +98,7 @@ pub enum Class {
 /// A handle of the shard. Clones share the same state.
 #[derive(Debug, Clone)]
 pub struct Shard {
-    core: Arc<Core>,
+    pub(crate) core: Arc<Core>,
 }
 
 /// What every node has, whether it leads or not.
@@ -114,45 +112,31 @@ pub(crate) struct Core {
     raft: OnceLock<RaftNode>,
     pub(crate) time: ClusterTime,
     pub(crate) entropy: Arc<dyn Entropy>,
-    pub(crate) outbound: OnceLock<Arc<dyn crate::outgoing::Outbound>>,
     seed: Seed,
     pub(crate) sizes: Sizes,
     may_block: bool,
     pub(crate) readers: Readers,
     pub(crate) telemetry: Telemetry,
-    /// What only a leader has; empty on other nodes. Use [`Core::as_leader`].
+    /// What only a leader has; empty on other nodes. Use [`Core::with_office`].
     office: ArcSwapOption<Office>,
     /// Whether this node is in office and serves clients. Wakes calls that wait for a change.
     serves: watch::Sender<bool>,
-    /// The calls that wait for updates. Like `watchers`, they outlive the office: every node
-    /// applies what they wait for.
-    updates: Updates,
-    watchers: RunWatchers,
-    deliveries: Deliveries,
-    worker_polls: worker_polls::WorkerPolls,
-    processes: lost_tasks::Processes,
+    pub(crate) duties: Box<dyn Duties>,
+    tasks: TaskDelivery,
+    health: Health,
     /// Number of this process's last proposal. Counts over all offices.
     sequence: AtomicU64,
-    /// Number of this process's last poll. Counts over all offices.
-    polls: AtomicU64,
-    /// Counts calls that wait for a run or an update to change.
+    /// These calls outlive the office: every node applies what they wait for.
+    watchers: RunWatchers,
+    /// Counts calls that wait for the state to change.
     standing: embedded::WaitingCalls,
-    /// Only a test server has this.
-    time_skipping: OnceLock<crate::time_skipping::TimeSkipping>,
     applied: watch::Sender<u64>,
     /// Changes when an API key is revoked.
     revocations: watch::Sender<()>,
-    disk_low: AtomicBool,
     pub(crate) watchdog: Watchdog,
-    /// When this node last knew that there was a leader.
-    led_at: parking_lot::Mutex<Instant>,
-    soundness: soundness::Soundness,
     /// The newest engine version that this node knows.
     engine_version: u32,
     versions: versions::Versions,
-    overview: overview::Overview,
-    /// Cancelled when all polls must end with empty answers.
-    ending: CancellationToken,
     /// Cancelled when the loops must end.
     stopped: CancellationToken,
 }
@@ -164,9 +148,11 @@ pub struct ShardLoops {
 }
 
 impl Shard {
-    /// Creates a shard without Raft; [`ShardLoops::run`] adds it. Raft drives the returned machine.
-    #[must_use]
-    pub fn new(parts: ShardParts) -> (Shard, Machine, ShardLoops) {
+    /// As [`Shard::new`], with the code that stands above the shard.
+    pub(crate) fn with_duties(
+        parts: ShardParts,
+        duties: Box<dyn Duties>,
+    ) -> (Shard, Machine, ShardLoops) {
         let applied = parts.store.applied().map_or(0, |position| position.index);
         let boot = parts.entropy.number();
         let watchdog = Watchdog::default();
@@ -178,7 +164,6 @@ impl Shard {
             store: parts.store,
             raft: OnceLock::new(),
             entropy: parts.entropy,
-            outbound: OnceLock::new(),
             seed: parts.seed,
             sizes: parts.sizes,
             may_block: parts.may_block,
@@ -186,25 +171,17 @@ impl Shard {
             readers: Readers::new(parts.may_block),
             office: ArcSwapOption::empty(),
             serves: watch::Sender::new(false),
-            updates: Updates::default(),
-            watchers: RunWatchers::default(),
-            deliveries: Deliveries::default(),
-            worker_polls: worker_polls::WorkerPolls::new(applied > 0),
-            processes: lost_tasks::Processes::new(),
+            duties,
+            tasks: TaskDelivery::new(applied > 0),
+            health: Health::new(),
             sequence: AtomicU64::new(0),
-            polls: AtomicU64::new(0),
+            watchers: RunWatchers::default(),
             standing: embedded::WaitingCalls::default(),
-            time_skipping: OnceLock::new(),
             applied: watch::Sender::new(applied),
             revocations: watch::Sender::new(()),
-            disk_low: AtomicBool::new(false),
             watchdog,
-            led_at: parking_lot::Mutex::new(Instant::now()),
-            soundness: soundness::Soundness::default(),
             engine_version: parts.engine_version,
             versions: versions::Versions::default(),
-            overview: overview::Overview::default(),
-            ending: CancellationToken::new(),
             stopped: CancellationToken::new(),
         });
         let machine = Machine::new(core.clone());
@@ -231,7 +208,8 @@ impl Shard {
         let at_once = planted(Bug::SignalAcknowledgedBeforeCommit)
             && matches!(mutation, Mutation::SignalWorkflowExecution(_));
         let answered = self
-            .as_leader(|office| self.core.propose(office, class, mutation))
+            .core
+            .with_office(|office| self.core.propose(office, class, mutation))
             .unwrap_or(Err(Unavailable::NotLeader))?;
         if at_once {
             return Ok(Ok(Reply::Signaled { link: None }));
@@ -284,11 +262,6 @@ impl Shard {
         let wake_at = watchers::WakeAt::AnyChange;
         let reached = self.core.wait_for_run(run, wake_at, deadline, is_reached);
         reached.await
-    }
-
-    /// Runs a step that only a leader may do. Returns `None` if this node does not lead.
-    pub(crate) fn as_leader<R>(&self, step: impl FnOnce(&Office) -> R) -> Option<R> {
-        self.core.as_leader(step)
     }
 
     /// Returns whether this node leads and serves.
@@ -393,12 +366,12 @@ impl Shard {
     /// down.
     #[must_use]
     pub fn open_poll(&self, instance_key: String) -> Option<OpenPoll> {
-        self.core.worker_polls.begin(instance_key)
+        self.core.tasks.worker_polls.begin(instance_key)
     }
 
     /// Ends the polls that this node holds for a worker, because the worker shuts down.
     pub fn end_polls_of(&self, instance_key: &str) {
-        self.core.worker_polls.shut_down(instance_key);
+        self.core.tasks.worker_polls.shut_down(instance_key);
     }
 
     /// Puts a claimed task back into its queue because its worker is gone. Followers ask the leader
@@ -410,17 +383,11 @@ impl Shard {
     /// Returns a new id for a poll of this process.
     #[must_use]
     pub fn next_poll_id(&self) -> PollId {
-        let sequence = self.core.polls.fetch_add(1, Ordering::Relaxed) + 1;
+        let sequence = self.core.tasks.polls.fetch_add(1, Ordering::Relaxed) + 1;
         PollId {
             boot: self.core.boot,
             sequence,
         }
-    }
-
-    /// The calls that wait for updates.
-    #[must_use]
-    pub fn updates(&self) -> &Updates {
-        &self.core.updates
     }
 
     #[must_use]
@@ -455,7 +422,7 @@ impl Shard {
 
     /// Cancelled when the node stops and all polls must end.
     pub(crate) fn polls_end(&self) -> &CancellationToken {
-        &self.core.ending
+        &self.core.tasks.ending
     }
 
     /// Waits until the node must stop, and returns the reason.
@@ -495,12 +462,12 @@ impl Shard {
 
     /// Ends all current and future polls with empty answers. The first step when a node stops.
     pub fn end_polls(&self) {
-        self.core.ending.cancel();
+        self.core.tasks.ending.cancel();
     }
 
     /// Ends all polls and the loops.
     pub fn stop(&self) {
-        self.core.ending.cancel();
+        self.core.tasks.ending.cancel();
         self.core.stopped.cancel();
     }
 
@@ -542,11 +509,16 @@ impl Core {
     }
 
     pub(crate) fn is_disk_low(&self) -> bool {
-        self.disk_low.load(Ordering::Relaxed)
+        self.health.disk_low.load(Ordering::Relaxed)
+    }
+
+    /// Returns whether a worker has sent this poll to this process.
+    pub(crate) fn is_own(&self, poll: PollId) -> bool {
+        poll.boot == self.boot
     }
 
     /// Waits up to two seconds until this node leads and serves.
-    async fn wait_for_office(&self) -> Result<(), Unavailable> {
+    pub(crate) async fn wait_for_office(&self) -> Result<(), Unavailable> {
         if self.in_office() {
             return Ok(());
         }

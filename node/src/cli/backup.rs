@@ -208,14 +208,11 @@ async fn copy(args: &Job<'_>) -> Result<(BackupWriter, Summary), Failure> {
         let bytes = files.map(|file| file.len).sum();
         let mut progress = Progress::new("checking the earlier backup", bytes);
         // The check may take minutes, and the connections must answer pings meanwhile.
-        let check = tokio::task::spawn_blocking(move || {
+        let check = steadfast_net::blocking(move || {
             let held = folder.held(|bytes| progress.add(bytes));
             (folder, held)
         });
-        let (folder, held) = match check.await {
-            Err(error) if error.is_panic() => std::panic::resume_unwind(error.into_panic()),
-            checked => checked.map_err(Failure::failed)?,
-        };
+        let (folder, held) = check.await.map_err(Failure::failed)?;
         (Some(folder), held.map_err(Failure::failed)?)
     } else {
         (None, BTreeMap::new())

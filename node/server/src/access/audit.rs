@@ -3,7 +3,7 @@
 //! A call reserves the room for its line before it runs. So if the file cannot be written, calls
 //! are refused, and no change goes unrecorded.
 
-use crate::matching::Limiter;
+use crate::limiter::Limiter;
 use parking_lot::Mutex;
 use std::fs::File;
 use std::io::{self, Write};

@@ -4,7 +4,7 @@ use super::call::Call;
 use super::status::{convert_fault, convert_refusal, convert_unavailable, invalid};
 use super::token::{self, ActivityToken};
 use super::{Api, RequiredState, validate};
-use crate::outgoing::show_blocked_callback;
+use crate::leader::outgoing::show_blocked_callback;
 use crate::shard::{Class, View};
 use steadfast_engine::callback;
 use steadfast_engine::id::RunRef;

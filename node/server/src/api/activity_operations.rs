@@ -16,36 +16,55 @@ use steadfast_proto::temporal::common::v1::WorkflowExecution;
 use steadfast_proto::temporal::workflowservice::v1 as wire;
 use tonic::{Request, Status};
 
-/// The activities that a request of the older form names.
-struct Named<'request> {
-    namespace: &'request str,
-    execution: Option<&'request WorkflowExecution>,
-    activities: Option<SelectedActivities>,
+/// Calls `select_named`. Each request has the same fields, but an enum of its own.
+macro_rules! select_named {
+    ($api:ident, $request:ident, $module:ident $(, $all:ident)?) => {{
+        use wire::$module::Activity;
+        let activities = $request.activity.map(|activity| match activity {
+            Activity::Id(id) => SelectedActivities::Id(id),
+            Activity::Type(name) => SelectedActivities::Type(name),
+            $(Activity::$all(_) => SelectedActivities::All,)?
+        });
+        select_named($api, &$request.namespace, $request.execution, activities)
+    }};
 }
 
-impl Named<'_> {
-    async fn select(self, api: &Api) -> Result<ActivitySelection, Status> {
-        api.namespace(self.namespace, RequiredState::Open).await?;
-        let execution = self.execution.cloned().unwrap_or_default();
-        if execution.workflow_id.is_empty() {
-            return Err(invalid("WorkflowId is not set on request."));
-        }
-        if !execution.run_id.is_empty() && uuid_bytes(&execution.run_id).is_none() {
-            return Err(invalid("RunId is not valid UUID."));
-        }
-        let activities = self.activities.filter(|activities| match activities {
-            SelectedActivities::Id(text) | SelectedActivities::Type(text) => !text.is_empty(),
-            SelectedActivities::All => true,
-        });
-        let Some(activities) = activities else {
-            let text = "Either Activity.Id or Activity.Type should be set on request.";
-            return Err(invalid(text));
-        };
-        Ok(ActivitySelection::Workflow {
-            execution: validate::execution(self.namespace, Some(&execution))?,
-            activities,
-        })
+/// Calls `select_one` with the fields that all requests of the newer form have.
+macro_rules! select_one {
+    ($api:ident, $request:ident) => {{
+        let (namespace, run_id) = (&$request.namespace, &$request.run_id);
+        let (workflow_id, activity_id) = ($request.workflow_id, $request.activity_id);
+        select_one($api, namespace, workflow_id, activity_id, run_id)
+    }};
+}
+
+/// Returns the activities that a request of the older form names.
+async fn select_named(
+    api: &Api,
+    namespace: &str,
+    execution: Option<WorkflowExecution>,
+    activities: Option<SelectedActivities>,
+) -> Result<ActivitySelection, Status> {
+    api.namespace(namespace, RequiredState::Open).await?;
+    let execution = execution.unwrap_or_default();
+    if execution.workflow_id.is_empty() {
+        return Err(invalid("WorkflowId is not set on request."));
     }
+    if !execution.run_id.is_empty() && uuid_bytes(&execution.run_id).is_none() {
+        return Err(invalid("RunId is not valid UUID."));
+    }
+    let activities = activities.filter(|activities| match activities {
+        SelectedActivities::Id(text) | SelectedActivities::Type(text) => !text.is_empty(),
+        SelectedActivities::All => true,
+    });
+    let Some(activities) = activities else {
+        let text = "Either Activity.Id or Activity.Type should be set on request.";
+        return Err(invalid(text));
+    };
+    Ok(ActivitySelection::Workflow {
+        execution: validate::execution(namespace, Some(&execution))?,
+        activities,
+    })
 }
 
 /// Returns the activity that a request of the newer form names. Only a standalone activity has no
@@ -121,17 +140,8 @@ pub(crate) async fn pause_activity(
     api: &Api,
     request: Request<wire::PauseActivityRequest>,
 ) -> Result<wire::PauseActivityResponse, Status> {
-    use wire::pause_activity_request::Activity;
     let request = request.into_inner();
-    let named = Named {
-        namespace: &request.namespace,
-        execution: request.execution.as_ref(),
-        activities: request.activity.map(|activity| match activity {
-            Activity::Id(id) => SelectedActivities::Id(id),
-            Activity::Type(name) => SelectedActivities::Type(name),
-        }),
-    };
-    let selection = named.select(api).await?;
+    let selection = select_named!(api, request, pause_activity_request).await?;
     let operation = pause(
         api,
         request.identity,
@@ -147,14 +157,7 @@ pub(crate) async fn pause_activity_execution(
     request: Request<wire::PauseActivityExecutionRequest>,
 ) -> Result<wire::PauseActivityExecutionResponse, Status> {
     let request = request.into_inner();
-    let selection = select_one(
-        api,
-        &request.namespace,
-        request.workflow_id,
-        request.activity_id,
-        &request.run_id,
-    )
-    .await?;
+    let selection = select_one!(api, request).await?;
     let request_id = if request.request_id.is_empty() {
         api.uuid()
     } else {
@@ -169,18 +172,8 @@ pub(crate) async fn unpause_activity(
     api: &Api,
     request: Request<wire::UnpauseActivityRequest>,
 ) -> Result<wire::UnpauseActivityResponse, Status> {
-    use wire::unpause_activity_request::Activity;
     let request = request.into_inner();
-    let named = Named {
-        namespace: &request.namespace,
-        execution: request.execution.as_ref(),
-        activities: request.activity.map(|activity| match activity {
-            Activity::Id(id) => SelectedActivities::Id(id),
-            Activity::Type(name) => SelectedActivities::Type(name),
-            Activity::UnpauseAll(_) => SelectedActivities::All,
-        }),
-    };
-    let selection = named.select(api).await?;
+    let selection = select_named!(api, request, unpause_activity_request, UnpauseAll).await?;
     let operation = ActivityOperation::Unpause {
         reset_attempts: request.reset_attempts,
         reset_heartbeat: request.reset_heartbeat,
@@ -195,14 +188,7 @@ pub(crate) async fn unpause_activity_execution(
     request: Request<wire::UnpauseActivityExecutionRequest>,
 ) -> Result<wire::UnpauseActivityExecutionResponse, Status> {
     let request = request.into_inner();
-    let selection = select_one(
-        api,
-        &request.namespace,
-        request.workflow_id,
-        request.activity_id,
-        &request.run_id,
-    )
-    .await?;
+    let selection = select_one!(api, request).await?;
     let operation = ActivityOperation::Unpause {
         reset_attempts: false,
         reset_heartbeat: false,
@@ -216,18 +202,8 @@ pub(crate) async fn reset_activity(
     api: &Api,
     request: Request<wire::ResetActivityRequest>,
 ) -> Result<wire::ResetActivityResponse, Status> {
-    use wire::reset_activity_request::Activity;
     let request = request.into_inner();
-    let named = Named {
-        namespace: &request.namespace,
-        execution: request.execution.as_ref(),
-        activities: request.activity.map(|activity| match activity {
-            Activity::Id(id) => SelectedActivities::Id(id),
-            Activity::Type(name) => SelectedActivities::Type(name),
-            Activity::MatchAll(_) => SelectedActivities::All,
-        }),
-    };
-    let selection = named.select(api).await?;
+    let selection = select_named!(api, request, reset_activity_request, MatchAll).await?;
     let operation = ActivityOperation::Reset {
         keep_paused: request.keep_paused,
         reset_heartbeat: request.reset_heartbeat,
@@ -243,14 +219,7 @@ pub(crate) async fn reset_activity_execution(
     request: Request<wire::ResetActivityExecutionRequest>,
 ) -> Result<wire::ResetActivityExecutionResponse, Status> {
     let request = request.into_inner();
-    let selection = select_one(
-        api,
-        &request.namespace,
-        request.workflow_id,
-        request.activity_id,
-        &request.run_id,
-    )
-    .await?;
+    let selection = select_one!(api, request).await?;
     let operation = ActivityOperation::Reset {
         keep_paused: request.keep_paused,
         reset_heartbeat: request.reset_heartbeat,
@@ -265,18 +234,8 @@ pub(crate) async fn update_activity_options(
     api: &Api,
     request: Request<wire::UpdateActivityOptionsRequest>,
 ) -> Result<wire::UpdateActivityOptionsResponse, Status> {
-    use wire::update_activity_options_request::Activity;
     let request = request.into_inner();
-    let named = Named {
-        namespace: &request.namespace,
-        execution: request.execution.as_ref(),
-        activities: request.activity.map(|activity| match activity {
-            Activity::Id(id) => SelectedActivities::Id(id),
-            Activity::Type(name) => SelectedActivities::Type(name),
-            Activity::MatchAll(_) => SelectedActivities::All,
-        }),
-    };
-    let selection = named.select(api).await?;
+    let selection = select_named!(api, request, update_activity_options_request, MatchAll).await?;
     let operation = change(
         request.activity_options,
         request.update_mask,
@@ -292,14 +251,7 @@ pub(crate) async fn update_activity_execution_options(
     request: Request<wire::UpdateActivityExecutionOptionsRequest>,
 ) -> Result<wire::UpdateActivityExecutionOptionsResponse, Status> {
     let request = request.into_inner();
-    let selection = select_one(
-        api,
-        &request.namespace,
-        request.workflow_id,
-        request.activity_id,
-        &request.run_id,
-    )
-    .await?;
+    let selection = select_one!(api, request).await?;
     let mask = request.update_mask.as_ref();
     let mut paths = mask.iter().flat_map(|mask| &mask.paths);
     if let Some(unknown) = paths.find(|path| !is_activity_option(path)) {

@@ -8,7 +8,8 @@ use super::scaling;
 use super::status::{invalid, not_found};
 use super::token::{self, AnyTask};
 use super::{Api, RequiredState, validate};
-use crate::shard::{Class, Found};
+use crate::leader::Found;
+use crate::shard::Class;
 use prost::Message;
 use steadfast_engine::effect::AssignedTask;
 use steadfast_engine::id::{TaskKind, uuid_bytes};
@@ -67,6 +68,15 @@ pub(crate) async fn poll_activity_task_queue(
     }
 }
 
+/// Calls `by_id` with the fields that all requests by id have.
+macro_rules! by_id {
+    ($api:ident, $request:ident) => {{
+        let (namespace, run_id) = (&$request.namespace, &$request.run_id);
+        let (workflow_id, activity_id) = ($request.workflow_id, $request.activity_id);
+        by_id($api, namespace, workflow_id, run_id, activity_id)
+    }};
+}
+
 pub(crate) async fn record_activity_task_heartbeat(
     api: &Api,
     request: Request<wire::RecordActivityTaskHeartbeatRequest>,
@@ -81,14 +91,7 @@ pub(crate) async fn record_activity_task_heartbeat_by_id(
     request: Request<wire::RecordActivityTaskHeartbeatByIdRequest>,
 ) -> Result<wire::RecordActivityTaskHeartbeatByIdResponse, Status> {
     let request = request.into_inner();
-    let target = by_id(
-        api,
-        &request.namespace,
-        request.workflow_id,
-        &request.run_id,
-        request.activity_id,
-    )
-    .await?;
+    let target = by_id!(api, request).await?;
     let request = wire::RecordActivityTaskHeartbeatRequest {
         details: request.details,
         identity: request.identity,
@@ -127,53 +130,61 @@ async fn propose_heartbeat(
     }
 }
 
-pub(crate) async fn respond_activity_task_completed(
-    api: &Api,
-    request: Request<wire::RespondActivityTaskCompletedRequest>,
-) -> Result<wire::RespondActivityTaskCompletedResponse, Status> {
-    let mut request = request.into_inner();
-    let target = by_token(api, &mut request.task_token, &request.namespace).await?;
-    propose_completion(api, target, request).await?;
-    Ok(wire::RespondActivityTaskCompletedResponse {})
-}
+/// Defines the two calls that end an activity with payloads: by its token, and by its id.
+macro_rules! respond_with_payloads {
+    (
+        $mutation:ident.$payloads:ident,
+        $by_token:ident($request:ident) -> $response:ident,
+        $by_id:ident($id_request:ident) -> $id_response:ident
+    ) => {
+        pub(crate) async fn $by_token(
+            api: &Api,
+            request: Request<wire::$request>,
+        ) -> Result<wire::$response, Status> {
+            let mut request = request.into_inner();
+            let target = by_token(api, &mut request.task_token, &request.namespace).await?;
+            validate::id_length(&request.identity, "Identity", &api.limits()?)?;
+            let request = request.into();
+            let mutation = Mutation::$mutation { target, request };
+            api.propose_without_reply(Class::Drains, mutation).await?;
+            Ok(wire::$response {})
+        }
 
-pub(crate) async fn respond_activity_task_completed_by_id(
-    api: &Api,
-    request: Request<wire::RespondActivityTaskCompletedByIdRequest>,
-) -> Result<wire::RespondActivityTaskCompletedByIdResponse, Status> {
-    let request = request.into_inner();
-    let target = by_id(
-        api,
-        &request.namespace,
-        request.workflow_id,
-        &request.run_id,
-        request.activity_id,
-    )
-    .await?;
-    let request = wire::RespondActivityTaskCompletedRequest {
-        result: request.result,
-        identity: request.identity,
-        namespace: request.namespace,
-        ..Default::default()
+        pub(crate) async fn $by_id(
+            api: &Api,
+            request: Request<wire::$id_request>,
+        ) -> Result<wire::$id_response, Status> {
+            let request = request.into_inner();
+            let target = by_id!(api, request).await?;
+            validate::id_length(&request.identity, "Identity", &api.limits()?)?;
+            let request = wire::$request {
+                $payloads: request.$payloads,
+                identity: request.identity,
+                namespace: request.namespace,
+                ..Default::default()
+            };
+            let request = request.into();
+            let mutation = Mutation::$mutation { target, request };
+            api.propose_without_reply(Class::Drains, mutation).await?;
+            Ok(wire::$id_response {})
+        }
     };
-    propose_completion(api, target, request).await?;
-    Ok(wire::RespondActivityTaskCompletedByIdResponse {})
 }
 
-async fn propose_completion(
-    api: &Api,
-    target: ActivityTarget,
-    request: wire::RespondActivityTaskCompletedRequest,
-) -> Result<(), Status> {
-    validate::id_length(&request.identity, "Identity", &api.limits()?)?;
-    api.propose_without_reply(
-        Class::Drains,
-        Mutation::RespondActivityTaskCompleted {
-            target,
-            request: request.into(),
-        },
-    )
-    .await
+respond_with_payloads! {
+    RespondActivityTaskCompleted.result,
+    respond_activity_task_completed(RespondActivityTaskCompletedRequest)
+        -> RespondActivityTaskCompletedResponse,
+    respond_activity_task_completed_by_id(RespondActivityTaskCompletedByIdRequest)
+        -> RespondActivityTaskCompletedByIdResponse
+}
+
+respond_with_payloads! {
+    RespondActivityTaskCanceled.details,
+    respond_activity_task_canceled(RespondActivityTaskCanceledRequest)
+        -> RespondActivityTaskCanceledResponse,
+    respond_activity_task_canceled_by_id(RespondActivityTaskCanceledByIdRequest)
+        -> RespondActivityTaskCanceledByIdResponse
 }
 
 pub(crate) async fn respond_activity_task_failed(
@@ -191,14 +202,7 @@ pub(crate) async fn respond_activity_task_failed_by_id(
     request: Request<wire::RespondActivityTaskFailedByIdRequest>,
 ) -> Result<wire::RespondActivityTaskFailedByIdResponse, Status> {
     let request = request.into_inner();
-    let target = by_id(
-        api,
-        &request.namespace,
-        request.workflow_id,
-        &request.run_id,
-        request.activity_id,
-    )
-    .await?;
+    let target = by_id!(api, request).await?;
     let request = wire::RespondActivityTaskFailedRequest {
         failure: request.failure,
         identity: request.identity,
@@ -253,55 +257,6 @@ async fn propose_failure(
     )
     .await?;
     Ok(answers)
-}
-
-pub(crate) async fn respond_activity_task_canceled(
-    api: &Api,
-    request: Request<wire::RespondActivityTaskCanceledRequest>,
-) -> Result<wire::RespondActivityTaskCanceledResponse, Status> {
-    let mut request = request.into_inner();
-    let target = by_token(api, &mut request.task_token, &request.namespace).await?;
-    propose_cancellation(api, target, request).await?;
-    Ok(wire::RespondActivityTaskCanceledResponse {})
-}
-
-pub(crate) async fn respond_activity_task_canceled_by_id(
-    api: &Api,
-    request: Request<wire::RespondActivityTaskCanceledByIdRequest>,
-) -> Result<wire::RespondActivityTaskCanceledByIdResponse, Status> {
-    let request = request.into_inner();
-    let target = by_id(
-        api,
-        &request.namespace,
-        request.workflow_id,
-        &request.run_id,
-        request.activity_id,
-    )
-    .await?;
-    let request = wire::RespondActivityTaskCanceledRequest {
-        details: request.details,
-        identity: request.identity,
-        namespace: request.namespace,
-        ..Default::default()
-    };
-    propose_cancellation(api, target, request).await?;
-    Ok(wire::RespondActivityTaskCanceledByIdResponse {})
-}
-
-async fn propose_cancellation(
-    api: &Api,
-    target: ActivityTarget,
-    request: wire::RespondActivityTaskCanceledRequest,
-) -> Result<(), Status> {
-    validate::id_length(&request.identity, "Identity", &api.limits()?)?;
-    api.propose_without_reply(
-        Class::Drains,
-        Mutation::RespondActivityTaskCanceled {
-            target,
-            request: request.into(),
-        },
-    )
-    .await
 }
 
 /// Returns the activity behind a token. Removes the token from the request, which no longer needs

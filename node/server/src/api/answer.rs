@@ -110,7 +110,7 @@ fn backlog_hint(tables: &dyn Tables, run: &StoredRun, shard: &Shard) -> Result<i
         name: task.queue.clone(),
     };
     let list = key.list(run.added.queued_for.as_ref());
-    let Some(claims) = shard.as_leader(|office| office.matching.claims(list)) else {
+    let Some(claims) = shard.as_leader(|leader| leader.matching.claims(list)) else {
         return Ok(0);
     };
     let backlog = queue::list_backlog(tables, list, BACKLOG_HINT_MAX)

@@ -9,7 +9,7 @@ pub(super) use poller::register_poller;
 
 use super::page::Entries;
 use super::status::{convert_fault, convert_refusal, invalid, permission_denied};
-use super::{Api, RequiredState, task_queue, validate};
+use super::{Api, task_queue, validate};
 use crate::shard::Class;
 use bytes::Bytes;
 use prost::Message;
@@ -43,7 +43,7 @@ struct Scope<'call> {
 impl<'call> Scope<'call> {
     /// For calls that work whatever the switch says, so that deployments can be cleaned up.
     async fn any(api: &'call Api, name: &'call str) -> Result<Self, Status> {
-        let number = api.namespace(name, RequiredState::Open).await?.number;
+        let number = api.namespace_number(name).await?;
         let settings = deployment::settings(&api.shard.view(), name).map_err(faulted)?;
         Ok(Self {
             api,
@@ -95,10 +95,10 @@ impl<'call> Scope<'call> {
         let found =
             deployment::find(&self.api.read().await?, self.number, name).map_err(faulted)?;
         let build_ids = found.unwrap_or_default().build_ids.into_iter();
-        let unpolled = self.api.shard.as_leader(|office| {
+        let unpolled = self.api.shard.as_leader(|leader| {
             let is_unpolled = |build_id: &String| {
                 let version = (self.number, VersionId::new(name, build_id));
-                office
+                leader
                     .version_pollers
                     .is_unpolled(&version, self.poller_retention())
             };

@@ -205,6 +205,6 @@ pub(crate) async fn describe_workflow_execution(
         true => read().map_err(to_status)?,
         false => api.shard.readers().once(Lane::Long, read).await?,
     };
-    crate::outgoing::show_blocked(&api.shard, namespace.number, &mut described);
+    crate::leader::outgoing::show_blocked(&api.shard, namespace.number, &mut described);
     Ok(described)
 }

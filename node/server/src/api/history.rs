@@ -3,7 +3,7 @@
 use super::call::Call;
 use super::status::{convert_fault, convert_refusal, convert_unavailable, invalid};
 use super::token::{self, HistoryToken};
-use super::{Api, RequiredState, validate};
+use super::{Api, validate};
 use crate::shard::View;
 use bytes::Bytes;
 use std::time::Duration;
@@ -28,10 +28,7 @@ pub(crate) async fn get_workflow_execution_history(
 ) -> Result<wire::GetWorkflowExecutionHistoryResponse, Status> {
     let call = Call::of(&request);
     let request = request.into_inner();
-    let namespace = api
-        .namespace(&request.namespace, RequiredState::Open)
-        .await?
-        .number;
+    let namespace = api.namespace_number(&request.namespace).await?;
     let mut target = validate::execution(&request.namespace, request.execution.as_ref())?;
     let token = token::read_history(&request.next_page_token, false)?;
     restrict_to_token(&mut target, token.as_ref())?;
@@ -69,10 +66,7 @@ pub(crate) async fn get_workflow_execution_history_reverse(
     request: Request<wire::GetWorkflowExecutionHistoryReverseRequest>,
 ) -> Result<wire::GetWorkflowExecutionHistoryReverseResponse, Status> {
     let request = request.into_inner();
-    let namespace = api
-        .namespace(&request.namespace, RequiredState::Open)
-        .await?
-        .number;
+    let namespace = api.namespace_number(&request.namespace).await?;
     let mut target = validate::execution(&request.namespace, request.execution.as_ref())?;
     let token = token::read_history(&request.next_page_token, true)?;
     restrict_to_token(&mut target, token.as_ref())?;

@@ -5,8 +5,8 @@ use super::call::Call;
 use super::status::{self, convert_fault, convert_refusal, invalid, not_found, workflow_not_ready};
 use super::token::{self, AnyTask, DirectToken};
 use super::{Api, RequiredState, validate};
-use crate::queries::{self, QueryAnswer, QueryError, QueryTask};
-use crate::shard::Office;
+use crate::leader::Leader;
+use crate::leader::queries::{self, QueryAnswer, QueryError, QueryTask};
 use std::time::Duration;
 use steadfast_engine::Timestamp;
 use steadfast_engine::read::{StoredRun, describe, resolve};
@@ -180,7 +180,7 @@ pub(crate) async fn respond_query_task_completed(
             return Err(invalid("Invalid query completed type."));
         }
     };
-    let respond = |office: &Office| office.queries.respond(token.namespace, &token.id, answer);
+    let respond = |leader: &Leader| leader.queries.respond(token.namespace, &token.id, answer);
     match api.shard.as_leader(respond) {
         Some(true) => Ok(wire::RespondQueryTaskCompletedResponse {}),
         Some(false) | None => Err(expired()),

@@ -137,10 +137,7 @@ pub(crate) async fn update_namespace(
     let request = request.into_inner();
     let limits = api.limits()?;
     check_name(&request.namespace, &limits)?;
-    let number = api
-        .namespace(&request.namespace, RequiredState::Open)
-        .await?
-        .number;
+    let number = api.namespace_number(&request.namespace).await?;
     refuse_replication(&request)?;
     api.propose(Class::Fills, Mutation::UpdateNamespace(request.into()))
         .await?;

@@ -3,8 +3,8 @@
 use super::call::Call;
 use super::status::{convert_fault, convert_refusal, convert_unavailable, invalid};
 use super::token::{self, ActivityToken};
-use super::{Api, RequiredState, validate};
-use crate::outgoing::{self, BLOCKED_REASON};
+use super::{Api, validate};
+use crate::leader::outgoing::{self, BLOCKED_REASON};
 use crate::shard::{Class, View};
 use steadfast_engine::id::NamespaceNumber;
 use steadfast_engine::limits::Scope;
@@ -32,7 +32,7 @@ pub(super) fn is_enabled(tables: &dyn Tables, namespace: &str) -> Result<bool, S
 
 /// Returns the namespace of a call, if it has standalone operations.
 pub(super) async fn enabled_namespace(api: &Api, name: &str) -> Result<NamespaceNumber, Status> {
-    let number = api.namespace(name, RequiredState::Open).await?.number;
+    let number = api.namespace_number(name).await?;
     if !is_enabled(&api.shard.view(), name)? {
         let text = "Standalone Nexus operation is disabled";
         return Err(Status::unimplemented(text));

@@ -5,8 +5,9 @@ use super::poll_request::PollRequest;
 use super::status::{convert_fault, convert_unavailable, invalid, not_found};
 use super::token::{self, AnyTask, DirectToken};
 use super::{Api, scaling};
-use crate::nexus_tasks::Answer;
-use crate::shard::{DirectTask, Found, Office, Unavailable};
+use crate::leader::nexus_tasks::Answer;
+use crate::leader::{DirectTask, Found, Leader};
+use crate::shard::Unavailable;
 use serde::de::IgnoredAny;
 use steadfast_engine::id::TaskKind;
 use steadfast_engine::read::namespace::nexus_limits;
@@ -39,13 +40,13 @@ pub(crate) async fn poll_nexus_task_queue(
     for heartbeat in request.worker_heartbeat {
         // A full list must not keep the worker from its tasks.
         api.shard
-            .as_leader(|office| office.workers.record(namespace, heartbeat).ok());
+            .as_leader(|leader| leader.workers.record(namespace, heartbeat).ok());
     }
     let begun = Instant::now();
     let Some(Found::Direct(DirectTask::Nexus(id))) = admitted.wait(api).await? else {
         return Ok(Default::default());
     };
-    let Some(Some(request)) = api.shard.as_leader(|office| office.nexus_tasks.take(&id)) else {
+    let Some(Some(request)) = api.shard.as_leader(|leader| leader.nexus_tasks.take(&id)) else {
         return Ok(Default::default());
     };
     Ok(wire::PollNexusTaskQueueResponse {
@@ -135,8 +136,8 @@ async fn read_token(api: &Api, namespace: &str, token: &[u8]) -> Result<DirectTo
 
 /// Returns when the caller has the answer. For a workflow, that is after the commit.
 async fn respond(api: &Api, token: &DirectToken, answer: Answer) -> Result<(), Status> {
-    let respond = |office: &Office| {
-        office
+    let respond = |leader: &Leader| {
+        leader
             .nexus_tasks
             .respond(token.namespace, &token.id, answer)
     };

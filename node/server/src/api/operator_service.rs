@@ -40,10 +40,7 @@ pub(crate) async fn list_search_attributes(
     if request.namespace.is_empty() {
         return Err(invalid("Namespace is not set on request."));
     }
-    let number = api
-        .namespace(&request.namespace, RequiredState::Open)
-        .await?
-        .number;
+    let number = api.namespace_number(&request.namespace).await?;
     let view = api.read().await?;
     let found = namespace::by_number(&view, number).map_err(|fault| convert_fault(&fault))?;
     Ok(wire::ListSearchAttributesResponse {

@@ -48,7 +48,7 @@ pub(crate) async fn unpause_workflow_execution(
 ) -> Result<wire::UnpauseWorkflowExecutionResponse, Status> {
     let request = request.into_inner();
     let name = &request.namespace;
-    let number = api.namespace(name, RequiredState::Open).await?.number;
+    let number = api.namespace_number(name).await?;
     check_lengths(api, &request.reason, &request.request_id, &request.identity)?;
     let target = target(name, request.workflow_id, request.run_id)?;
     if api.require_rule(Rule::WorkflowPause).is_err() {

@@ -2,7 +2,7 @@
 
 use super::status::{convert_fault, convert_refusal, invalid};
 use super::{Api, RequiredState, validate};
-use crate::matching::QueueRates;
+use crate::leader::matching::QueueRates;
 use crate::shard::{Class, View};
 use std::collections::BTreeMap;
 use steadfast_engine::deployment::{self, VersionId};
@@ -30,10 +30,7 @@ pub(crate) async fn describe_task_queue(
     request: Request<wire::DescribeTaskQueueRequest>,
 ) -> Result<wire::DescribeTaskQueueResponse, Status> {
     let request = request.into_inner();
-    let namespace = api
-        .namespace(&request.namespace, RequiredState::Open)
-        .await?
-        .number;
+    let namespace = api.namespace_number(&request.namespace).await?;
     let name = described(request.task_queue.as_ref(), &api.limits()?)?;
     let view = api.read().await?;
     let key = |kind| QueueKey {

@@ -9,7 +9,7 @@ mod backlog;
 use super::page::Entries;
 use super::token::{self, TaskQueuesToken};
 use super::{Api, RequiredState, status};
-use crate::matching::{Matching, RecentPollers};
+use crate::leader::matching::{Matching, RecentPollers};
 use crate::readers::{Lane, ReadError};
 use crate::shard::{Shard, Unavailable, View};
 use backlog::{Backlog, SEEK_STEPS};
@@ -172,7 +172,7 @@ impl Walk {
     }
 
     fn matching<R>(&self, step: impl FnOnce(&Matching) -> R) -> Result<R, Unavailable> {
-        let done = self.shard.as_leader(|office| step(&office.matching));
+        let done = self.shard.as_leader(|leader| step(&leader.matching));
         done.ok_or(Unavailable::NotLeader)
     }
 }

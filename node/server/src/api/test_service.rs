@@ -2,8 +2,8 @@
 
 use super::Api;
 use super::status::{convert_fault, convert_unavailable, invalid};
+use crate::leader::time_skipping::{SkipError, TimeSkipping};
 use crate::shard::Unavailable;
-use crate::time_skipping::{SkipError, TimeSkipping};
 use std::time::Duration;
 use steadfast_engine::read::namespace;
 use steadfast_proto::test_service as wire;

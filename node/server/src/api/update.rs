@@ -5,11 +5,11 @@ use super::status::{
     self, convert_fault, convert_refusal, convert_unavailable, invalid, not_found,
     workflow_not_ready,
 };
-use super::{Api, RequiredState, validate};
+use super::{Api, validate};
+use crate::leader::updates::{FULL, WaitOutcome, Waiter};
 use crate::shard::{Class, Unavailable};
-use crate::updates::{WaitOutcome, Waiter};
 use steadfast_engine::effect::UpdateEnd;
-use steadfast_engine::id::RunRef;
+use steadfast_engine::id::{NamespaceNumber, RunRef};
 use steadfast_engine::read::resolve;
 use steadfast_engine::read::update::{FoundUpdate, UpdateStage, find};
 use steadfast_engine::{Mutation, Reply};
@@ -33,19 +33,12 @@ pub(crate) async fn update_workflow_execution(
 ) -> Result<wire::UpdateWorkflowExecutionResponse, Status> {
     let call = Call::of(&request);
     let mut request = request.into_inner();
-    let namespace = api
-        .namespace(&request.namespace, RequiredState::Open)
-        .await?
-        .number;
+    let namespace = api.namespace_number(&request.namespace).await?;
     let limits = api.limits_in(&request.namespace)?;
     let target = validate::update(&mut request, &limits, || api.uuid())?;
     validate::update_callbacks(api, &mut request)?;
     let asked = UpdateRequest::of(&request);
-    let waiter = api
-        .shard
-        .updates()
-        .wait_for(namespace, &target.workflow_id, &asked.update_id)
-        .ok_or_else(|| convert_unavailable(crate::updates::FULL))?;
+    let waiter = register(api, namespace, &target.workflow_id, &asked.update_id)?;
     let mutation = Mutation::UpdateWorkflowExecution(request.into());
     let reply = api.propose(Class::Fills, mutation).await?;
     let waited = wait(api, &call, &waiter, &reply, asked.stage).await?;
@@ -215,16 +208,27 @@ fn link(asked: &UpdateRequest, run: &RunRef, run_id: &str, outcome: Option<&Outc
     }
 }
 
+/// Registers a caller that waits for an update, unless too many wait.
+pub(super) fn register(
+    api: &Api,
+    namespace: NamespaceNumber,
+    workflow_id: &str,
+    update_id: &str,
+) -> Result<Waiter, Status> {
+    let waiter = api
+        .shard
+        .updates()
+        .wait_for(namespace, workflow_id, update_id);
+    waiter.ok_or_else(|| convert_unavailable(FULL))
+}
+
 pub(crate) async fn poll_workflow_execution_update(
     api: &Api,
     request: Request<wire::PollWorkflowExecutionUpdateRequest>,
 ) -> Result<wire::PollWorkflowExecutionUpdateResponse, Status> {
     let call = Call::of(&request);
     let request = request.into_inner();
-    let namespace = api
-        .namespace(&request.namespace, RequiredState::Open)
-        .await?
-        .number;
+    let namespace = api.namespace_number(&request.namespace).await?;
     let Some(update_ref) = request.update_ref else {
         return Err(invalid("UpdateRef is not set on request."));
     };
@@ -232,11 +236,7 @@ pub(crate) async fn poll_workflow_execution_update(
     let target = validate::execution(&request.namespace, execution)?;
     let update_id = update_ref.update_id;
     validate::id_length(&update_id, "UpdateId", &api.limits()?)?;
-    let waiter = api
-        .shard
-        .updates()
-        .wait_for(namespace, &target.workflow_id, &update_id)
-        .ok_or_else(|| convert_unavailable(crate::updates::FULL))?;
+    let waiter = register(api, namespace, &target.workflow_id, &update_id)?;
     let view = api.read().await?;
     let to_status = |fault| convert_fault(&fault);
     let run = resolve(&view, namespace, &target.workflow_id, &target.run_id)

@@ -1,13 +1,11 @@
 //! ExecuteMultiOperation, which has only one form: update-with-start.
 
 use super::call::Call;
-use super::status::{
-    Operation, convert_unavailable, invalid, multi_operation, namespace_not_found,
-};
+use super::status::{Operation, invalid, multi_operation, namespace_not_found};
 use super::update::{self, ABORTED_BY_CLOSING, UpdateRequest};
-use super::{Api, RequiredState, validate};
+use super::{Api, validate};
+use crate::leader::updates::WaitOutcome;
 use crate::shard::Class;
-use crate::updates::WaitOutcome;
 use steadfast_engine::effect::UpdateEnd;
 use steadfast_engine::id::NamespaceNumber;
 use steadfast_engine::read::update::UpdateStage;
@@ -29,10 +27,7 @@ pub(crate) async fn execute_multi_operation(
 ) -> Result<wire::ExecuteMultiOperationResponse, Status> {
     let call = Call::of(&request);
     let request = request.into_inner();
-    let namespace = api
-        .namespace(&request.namespace, RequiredState::Open)
-        .await?
-        .number;
+    let namespace = api.namespace_number(&request.namespace).await?;
     let mut operations = request
         .operations
         .into_iter()
@@ -162,12 +157,12 @@ impl UpdateWithStart<'_> {
         last: bool,
     ) -> Result<Option<wire::ExecuteMultiOperationResponse>, Status> {
         let asked = UpdateRequest::of(&self.update);
-        let waiter = self
-            .api
-            .shard
-            .updates()
-            .wait_for(self.namespace, &self.start.workflow_id, &asked.update_id)
-            .ok_or_else(|| convert_unavailable(crate::updates::FULL))?;
+        let waiter = update::register(
+            self.api,
+            self.namespace,
+            &self.start.workflow_id,
+            &asked.update_id,
+        )?;
         let mutation = Mutation::ExecuteMultiOperation {
             start: self.start.clone().into(),
             update: self.update.clone().into(),

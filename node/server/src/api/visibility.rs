@@ -35,6 +35,21 @@ struct Listing<'request> {
     page_token: &'request [u8],
 }
 
+/// Reads the `Listing` of a request. Some requests have no query, or another name for the page size.
+macro_rules! listing {
+    ($request:ident) => {
+        listing!($request, &$request.query, page_size)
+    };
+    ($request:ident, $query:expr, $page_size:ident) => {
+        Listing {
+            namespace: &$request.namespace,
+            query: $query,
+            page_size: $request.$page_size,
+            page_token: &$request.next_page_token,
+        }
+    };
+}
+
 struct Page<T> {
     executions: Vec<T>,
     next_page_token: Bytes,
@@ -93,16 +108,7 @@ pub(crate) async fn list_workflow_executions(
     request: Request<wire::ListWorkflowExecutionsRequest>,
 ) -> Result<wire::ListWorkflowExecutionsResponse, Status> {
     let request = request.into_inner();
-    let page = list(
-        api,
-        Listing {
-            namespace: &request.namespace,
-            query: &request.query,
-            page_size: request.page_size,
-            page_token: &request.next_page_token,
-        },
-    )
-    .await?;
+    let page = list(api, listing!(request)).await?;
     Ok(wire::ListWorkflowExecutionsResponse {
         executions: page.executions,
         next_page_token: page.next_page_token,
@@ -115,16 +121,7 @@ pub(crate) async fn scan_workflow_executions(
     request: Request<wire::ScanWorkflowExecutionsRequest>,
 ) -> Result<wire::ScanWorkflowExecutionsResponse, Status> {
     let request = request.into_inner();
-    let page = list(
-        api,
-        Listing {
-            namespace: &request.namespace,
-            query: &request.query,
-            page_size: request.page_size,
-            page_token: &request.next_page_token,
-        },
-    )
-    .await?;
+    let page = list(api, listing!(request)).await?;
     Ok(wire::ScanWorkflowExecutionsResponse {
         executions: page.executions,
         next_page_token: page.next_page_token,
@@ -149,16 +146,7 @@ pub(crate) async fn list_open_workflow_executions(
         Some(Filters::TypeFilter(filter)) => and_equals(&mut query, "WorkflowType", &filter.name),
         None => {}
     }
-    let page = list(
-        api,
-        Listing {
-            namespace: &request.namespace,
-            query: &query,
-            page_size: request.maximum_page_size,
-            page_token: &request.next_page_token,
-        },
-    )
-    .await?;
+    let page = list(api, listing!(request, &query, maximum_page_size)).await?;
     Ok(wire::ListOpenWorkflowExecutionsResponse {
         executions: page.executions,
         next_page_token: page.next_page_token,
@@ -186,16 +174,7 @@ pub(crate) async fn list_closed_workflow_executions(
         }
         None => {}
     }
-    let page = list(
-        api,
-        Listing {
-            namespace: &request.namespace,
-            query: &query,
-            page_size: request.maximum_page_size,
-            page_token: &request.next_page_token,
-        },
-    )
-    .await?;
+    let page = list(api, listing!(request, &query, maximum_page_size)).await?;
     Ok(wire::ListClosedWorkflowExecutionsResponse {
         executions: page.executions,
         next_page_token: page.next_page_token,
@@ -272,16 +251,7 @@ pub(crate) async fn list_activity_executions(
     request: Request<wire::ListActivityExecutionsRequest>,
 ) -> Result<wire::ListActivityExecutionsResponse, Status> {
     let request = request.into_inner();
-    let page = list(
-        api,
-        Listing {
-            namespace: &request.namespace,
-            query: &request.query,
-            page_size: request.page_size,
-            page_token: &request.next_page_token,
-        },
-    )
-    .await?;
+    let page = list(api, listing!(request)).await?;
     Ok(wire::ListActivityExecutionsResponse {
         executions: page.executions,
         next_page_token: page.next_page_token,
@@ -293,16 +263,7 @@ pub(crate) async fn list_schedules(
     request: Request<wire::ListSchedulesRequest>,
 ) -> Result<wire::ListSchedulesResponse, Status> {
     let request = request.into_inner();
-    let page = list(
-        api,
-        Listing {
-            namespace: &request.namespace,
-            query: &request.query,
-            page_size: request.maximum_page_size,
-            page_token: &request.next_page_token,
-        },
-    )
-    .await?;
+    let page = list(api, listing!(request, &request.query, maximum_page_size)).await?;
     Ok(wire::ListSchedulesResponse {
         schedules: page.executions,
         next_page_token: page.next_page_token,
@@ -314,16 +275,7 @@ pub(crate) async fn list_batch_operations(
     request: Request<wire::ListBatchOperationsRequest>,
 ) -> Result<wire::ListBatchOperationsResponse, Status> {
     let request = request.into_inner();
-    let page = list(
-        api,
-        Listing {
-            namespace: &request.namespace,
-            query: "",
-            page_size: request.page_size,
-            page_token: &request.next_page_token,
-        },
-    )
-    .await?;
+    let page = list(api, listing!(request, "", page_size)).await?;
     Ok(wire::ListBatchOperationsResponse {
         operation_info: page.executions,
         next_page_token: page.next_page_token,

@@ -1,7 +1,7 @@
 //! The shutdown of worker processes.
 
+use super::Api;
 use super::status::convert_fault;
-use super::{Api, RequiredState};
 use crate::shard::Class;
 use steadfast_engine::Mutation;
 use steadfast_engine::proto::Proto;
@@ -17,14 +17,11 @@ pub(crate) async fn shutdown_worker(
     request: Request<wire::ShutdownWorkerRequest>,
 ) -> Result<wire::ShutdownWorkerResponse, Status> {
     let mut request = request.into_inner();
-    let namespace = api
-        .namespace(&request.namespace, RequiredState::Open)
-        .await?
-        .number;
+    let namespace = api.namespace_number(&request.namespace).await?;
     if let Some(heartbeat) = request.worker_heartbeat.take() {
         // A full list must not keep the worker from stopping.
         api.shard
-            .as_leader(|office| office.workers.record(namespace, heartbeat).ok());
+            .as_leader(|leader| leader.workers.record(namespace, heartbeat).ok());
     }
     let longest = api.limits()?.id_length_max;
     let names = |name: &str| {

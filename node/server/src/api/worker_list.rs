@@ -1,12 +1,12 @@
 //! Workers that send heartbeats: recorded, listed, described.
 
+use super::Api;
 use super::page::{Entries, PAGE_BYTES_MAX};
 use super::status::{convert_unavailable, invalid, not_found};
 use super::token::{self, ListToken};
-use super::{Api, RequiredState};
+use crate::leader::workers::{NotListed, Workers};
 use crate::readers::Lane;
 use crate::shard::Unavailable;
-use crate::workers::{NotListed, Workers};
 use prost::Message;
 use steadfast_engine::id::NamespaceNumber;
 use steadfast_engine::read::visibility::WorkerFilter;
@@ -24,10 +24,7 @@ pub(crate) async fn record_worker_heartbeat(
     request: Request<wire::RecordWorkerHeartbeatRequest>,
 ) -> Result<wire::RecordWorkerHeartbeatResponse, Status> {
     let request = request.into_inner();
-    let namespace = api
-        .namespace(&request.namespace, RequiredState::Open)
-        .await?
-        .number;
+    let namespace = api.namespace_number(&request.namespace).await?;
     let mut heartbeats = request.worker_heartbeat.into_iter();
     let recorded = with_workers(api, |workers| {
         heartbeats.try_for_each(|heartbeat| workers.record(namespace, heartbeat))
@@ -38,7 +35,7 @@ pub(crate) async fn record_worker_heartbeat(
 
 /// Uses the list of workers, which only the leader has.
 fn with_workers<R>(api: &Api, step: impl FnOnce(&Workers) -> R) -> Result<R, Status> {
-    let done = api.shard.as_leader(|office| step(&office.workers));
+    let done = api.shard.as_leader(|leader| step(&leader.workers));
     done.ok_or_else(|| convert_unavailable(Unavailable::NotLeader))
 }
 
@@ -54,10 +51,7 @@ pub(crate) async fn describe_worker(
     request: Request<wire::DescribeWorkerRequest>,
 ) -> Result<wire::DescribeWorkerResponse, Status> {
     let request = request.into_inner();
-    let namespace = api
-        .namespace(&request.namespace, RequiredState::Open)
-        .await?
-        .number;
+    let namespace = api.namespace_number(&request.namespace).await?;
     let key = request.worker_instance_key;
     let heartbeat = with_workers(api, |workers| workers.get(namespace, &key))?;
     let heartbeat = heartbeat.ok_or_else(|| not_found(format!("Worker {key} not found")))?;
@@ -73,10 +67,7 @@ pub(crate) async fn list_workers(
     request: Request<wire::ListWorkersRequest>,
 ) -> Result<wire::ListWorkersResponse, Status> {
     let request = request.into_inner();
-    let namespace = api
-        .namespace(&request.namespace, RequiredState::Open)
-        .await?
-        .number;
+    let namespace = api.namespace_number(&request.namespace).await?;
     let after = match token::read_list(&request.next_page_token)? {
         Some(token) => String::from_utf8(token.after.to_vec())
             .map_err(|_| invalid("Invalid NextPageToken."))?,
@@ -122,10 +113,7 @@ pub(crate) async fn count_workers(
     request: Request<wire::CountWorkersRequest>,
 ) -> Result<wire::CountWorkersResponse, Status> {
     let request = request.into_inner();
-    let namespace = api
-        .namespace(&request.namespace, RequiredState::Open)
-        .await?
-        .number;
+    let namespace = api.namespace_number(&request.namespace).await?;
     let search = Search {
         namespace,
         query: request.query,
@@ -166,7 +154,7 @@ impl Search {
                 copied.len() < COPIED_MAX && !budget.is_spent()
             };
             let led =
-                shard.as_leader(|office| office.workers.visit(self.namespace, &self.after, copy));
+                shard.as_leader(|leader| leader.workers.visit(self.namespace, &self.after, copy));
             led.ok_or(Unavailable::NotLeader)?;
             let Some(last) = copied.last() else {
                 return Ok(true);

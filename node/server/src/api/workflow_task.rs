@@ -9,7 +9,8 @@ use super::scaling;
 use super::status::not_found;
 use super::token::{self, AnyTask};
 use super::{Api, RequiredState, validate};
-use crate::shard::{Class, DirectTask, Found};
+use crate::leader::{DirectTask, Found};
+use crate::shard::Class;
 use std::collections::BTreeMap;
 use steadfast_engine::effect::AssignedTask;
 use steadfast_engine::id::TaskKind;
@@ -78,7 +79,7 @@ pub(crate) fn workflow_task(
 
 /// Returns the waiting queries that a worker gets with its workflow task.
 fn attached_queries(api: &Api, token: &TaskToken) -> BTreeMap<String, WorkflowQuery> {
-    let queries = api.shard.as_leader(|office| office.queries.attach(token));
+    let queries = api.shard.as_leader(|leader| leader.queries.attach(token));
     queries.unwrap_or_default()
 }
 
@@ -109,7 +110,7 @@ pub(crate) async fn respond_workflow_task_completed(
     let reply = api.propose(Class::Drains, mutation).await;
     if reply.is_ok() {
         api.shard
-            .as_leader(|office| office.queries.deliver_answers(&token, results));
+            .as_leader(|leader| leader.queries.deliver_answers(&token, results));
     }
     match reply? {
         Reply::WorkflowTaskCompleted {

@@ -179,15 +179,12 @@ async fn send_files(
     Ok(true)
 }
 
-/// Runs work on the disk outside the runtime's threads, and passes its panic on.
+/// Runs work on the disk outside the runtime's threads.
 async fn blocking<T: Send + 'static, E: ToString>(
     work: impl FnOnce() -> Result<T, E> + Send + 'static,
 ) -> Result<T, String> {
-    match tokio::task::spawn_blocking(|| work().map_err(|error| error.to_string())).await {
-        Ok(result) => result,
-        Err(error) if error.is_panic() => std::panic::resume_unwind(error.into_panic()),
-        Err(error) => Err(error.to_string()),
-    }
+    let done = steadfast_net::blocking(|| work().map_err(|error| error.to_string()));
+    done.await.map_err(|error| error.to_string())?
 }
 
 async fn send_part(parts: &Parts, part: Result<Part, Status>) -> bool {

@@ -133,21 +133,11 @@ impl Machine {
         let core = &self.core;
         let used: BTreeSet<_> = effects
             .iter()
-            .filter_map(|effect| match effect {
-                Effect::TaskAssigned { reservation, .. } => Some(reservation.poll),
-                Effect::TaskQueued { .. }
-                | Effect::RunChanged { .. }
-                | Effect::UpdateChanged { .. }
-                | Effect::WorkflowTaskEnded { .. }
-                | Effect::DueAt(_)
-                | Effect::OutboxReady(_)
-                | Effect::CallReady(_)
-                | Effect::DeleteRun(_)
-                | Effect::BatchJobStarted
-                | Effect::RoutingChanged(_)
-                | Effect::ApiKeyRevoked
-                | Effect::QueueConfigChanged { .. }
-                | Effect::WorkerShutDown { .. } => None,
+            .filter_map(|effect| {
+                let Effect::TaskAssigned { reservation, .. } = effect else {
+                    return None;
+                };
+                Some(reservation.poll)
             })
             .collect();
         // Drops the effects of a wrong state. Nodes with the right state release the right ones.
@@ -156,7 +146,7 @@ impl Machine {
         }
         if proposal.boot == core.boot {
             // Does nothing for the proposal of an earlier office: its call has ended.
-            core.as_leader(|office| {
+            core.with_office(|office| {
                 core.settle(office, proposal.sequence, Ok(reply), &used);
             });
         }
@@ -185,7 +175,7 @@ fn report_broken(core: &Core, mutation: &Mutation, Broken { reason, run }: Broke
     );
     core.telemetry.panics.add(1);
     if let Some(run) = run {
-        core.as_leader(|office| {
+        core.with_office(|office| {
             core.propose_detached(office, Mutation::QuarantineRun { run, reason })
         });
     }

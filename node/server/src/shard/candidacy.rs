@@ -51,7 +51,7 @@ pub(super) fn successor(core: &Core) -> Option<u64> {
     voters
         .max_by_key(|peer| {
             let heard = peer.last_contact.is_some_and(|ago| ago <= HEARD);
-            let sound = !core.soundness.differs(peer.id);
+            let sound = !core.health.soundness.differs(peer.id);
             (
                 sound,
                 heard,
@@ -66,7 +66,7 @@ impl Shard {
     /// Returns whether calls to this node are answered: by itself, or by a leader with a recent
     /// report.
     pub async fn serves(&self) -> bool {
-        if self.core.ending.is_cancelled() || !self.is_sound() {
+        if self.core.tasks.ending.is_cancelled() || !self.is_sound() {
             return false;
         }
         if self.is_leader() {
@@ -95,10 +95,10 @@ impl Core {
 
     /// Records that there is a leader: this node, or a node that has just reported that it leads.
     pub(super) fn record_leader_contact(&self) {
-        *self.led_at.lock() = Instant::now();
+        *self.health.led_at.lock() = Instant::now();
     }
 
     fn leaderless_for(&self) -> Duration {
-        self.led_at.lock().elapsed()
+        self.health.led_at.lock().elapsed()
     }
 }

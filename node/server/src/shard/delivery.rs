@@ -123,7 +123,7 @@ pub(super) struct Delivery {
 
 impl Delivery {
     pub(super) fn register(core: Arc<Core>, poll: PollId) -> Self {
-        let task = core.deliveries.register(poll);
+        let task = core.tasks.deliveries.register(poll);
         Self {
             core,
             poll,
@@ -153,10 +153,10 @@ impl Delivery {
 impl Drop for Delivery {
     fn drop(&mut self) {
         if self.answered {
-            self.core.deliveries.answered(self.poll);
+            self.core.tasks.deliveries.answered(self.poll);
             return;
         }
-        self.core.deliveries.leave(self.poll);
+        self.core.tasks.deliveries.leave(self.poll);
         self.task.close();
         let here = self.task.try_recv().ok().map(|task| token(&task).clone());
         if let Some(token) = here.or(self.given.take()) {

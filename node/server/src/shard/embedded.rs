@@ -1,47 +1,8 @@
-//! For `sdk/testing` and `time_skipping`, which control the clock of an embedded node. Reports whether
-//! the node has work to finish before the clock may advance, and when the next item is due.
-//!
-//! A report is valid for one moment, and only for a node on a single thread: other tasks run between
-//! two reports. So the caller must [`look_twice`] before it moves the clock.
+//! For `sdk/testing` and the test server, which embed a node: counts the calls that wait, and renews
+//! the office.
 
-use super::{Core, Office, Shard, View};
-use crate::time_skipping::TimeSkipping;
-use std::collections::BTreeMap;
+use super::{Office, Shard};
 use std::sync::atomic::{AtomicUsize, Ordering};
-use steadfast_engine::read::queue;
-use steadfast_engine::tables::keys::{due_prefix, due_time, prefix_end};
-use steadfast_engine::tables::{DueKind, Record, Tables};
-use steadfast_engine::{Fault, Timestamp, resume};
-use tokio::task::yield_now;
-
-/// Other tasks may run this many times between two looks.
-const TURNS: usize = 3;
-
-/// Looks twice, and lets other tasks run between the looks. Returns the result if both had the same.
-pub async fn look_twice<T: PartialEq>(look: impl Fn() -> Option<T>) -> Option<T> {
-    let first = look()?;
-    for _ in 0..TURNS {
-        yield_now().await;
-    }
-    look().filter(|second| *second == first)
-}
-
-/// The work in progress on a leader.
-#[derive(Debug, Clone, PartialEq, Eq, Default)]
-pub struct LeaderLoad {
-    /// True while mutations, messages between runs, due items or tasks are in progress, or while
-    /// this node does not serve. Such work finishes without a change of the clock.
-    pub busy: bool,
-    /// Number of polls that wait for a task, by the identity of their workers.
-    pub polls: BTreeMap<String, usize>,
-    /// Calls that wait for a run or an update to change.
-    pub standing: usize,
-    /// When the next item is due, except for the deletion of old runs.
-    pub next_due: Option<Timestamp>,
-    /// Mutations proposed so far. If two reports show the same number, nothing was done between
-    /// them.
-    pub proposals: u64,
-}
 
 /// Counts calls that wait for something to change.
 #[derive(Debug, Default)]
@@ -65,43 +26,19 @@ impl Drop for WaitingCall<'_> {
 }
 
 impl Shard {
-    /// Returns the work in progress on this node.
-    ///
-    /// # Errors
-    /// [`Fault`] when the state can't be read.
-    pub fn load(&self) -> Result<LeaderLoad, Fault> {
-        let core = &self.core;
-        let led = core.as_leader(|office| (office.matching.waiting().0, core.is_busy(office)));
-        let (polls, busy) = led.unwrap_or_else(|| (BTreeMap::new(), Ok(true)));
-        Ok(LeaderLoad {
-            busy: busy?,
-            polls,
-            standing: core.standing.0.load(Ordering::Relaxed),
-            next_due: first_due(&core.view())?
-                .filter(|(_, kind)| *kind != DueKind::Retention)
-                .map(|(at, _)| at),
-            proposals: core.telemetry.proposals.get(),
-        })
-    }
-
-    /// Fires the items that are due after the clock was moved.
-    pub fn time_moved(&self) {
-        self.core.as_leader(|office| office.alarm.time_moved());
-    }
-
     /// Leaves office and takes it again, as a new leader would. Polls, queries and pending proposals
     /// end, and everything else is derived from the state again. Returns false if this node does not
     /// lead.
     pub async fn renew_office(&self) -> bool {
         let core = &self.core;
-        let renewed = core.as_leader(|office| {
+        let renewed = core.with_office(|office| {
             office.renewal.notify_one();
             office.id
         });
         let Some(before) = renewed else { return false };
         let is_next = |office: &Office| office.id != before;
         let mut serves = core.serves.subscribe();
-        let renewed = serves.wait_for(|serves| *serves && core.as_leader(is_next) == Some(true));
+        let renewed = serves.wait_for(|serves| *serves && core.with_office(is_next) == Some(true));
         renewed.await.is_ok()
     }
 
@@ -111,66 +48,12 @@ impl Shard {
         drop(self.core.serves.subscribe().wait_for(|it| *it).await);
     }
 
-    pub(crate) fn set_time_skipping(&self, skipping: TimeSkipping) {
-        let is_first = self.core.time_skipping.set(skipping).is_ok();
-        assert!(is_first, "a node has one clock");
-    }
-
-    pub(crate) fn time_skipping(&self) -> Option<&TimeSkipping> {
-        self.core.time_skipping.get()
+    pub(crate) fn waiting_calls(&self) -> usize {
+        self.core.standing.0.load(Ordering::Relaxed)
     }
 
     /// Counts a waiting call until the returned value is dropped.
     pub(crate) fn count_waiting_call(&self) -> WaitingCall<'_> {
         self.core.standing.enter()
     }
-}
-
-impl Core {
-    pub(crate) fn skips_time(&self) -> bool {
-        self.time_skipping.get().is_some()
-    }
-
-    fn is_busy(&self, office: &Office) -> Result<bool, Fault> {
-        let (_, held) = office.matching.counts();
-        let is_proposing = held > 0 || !office.pending.is_empty();
-        if !office.serves()
-            || is_proposing
-            || office.alarm.has_deletions()
-            || office.calls.is_busy()
-        {
-            return Ok(true);
-        }
-        // Read after the check of pending proposals, so that the view contains their changes.
-        let view = self.view();
-        let now = self.time.now();
-        let due = first_due(&view)?.is_some_and(|(at, _)| at <= now);
-        // Refused messages are sent again after some time, so they wait for the clock.
-        let waits = office.outbox.is_blocked(self.telemetry.proposals.get());
-        if due || !waits && !resume::outbox(&view, None, 1)?.is_empty() {
-            return Ok(true);
-        }
-        for queue in office.matching.waiting().1 {
-            // A task for a version without a poll waits for the clock, like any task without a worker.
-            for version in office.matching.waiting_versions(&queue) {
-                if queue::list_backlog(&view, queue.list(version.as_ref()), 1)?.count > 0 {
-                    return Ok(true);
-                }
-            }
-        }
-        Ok(false)
-    }
-}
-
-/// Returns the earliest due item.
-fn first_due(view: &View) -> Result<Option<(Timestamp, DueKind)>, Fault> {
-    let prefix = due_prefix();
-    let found = view.scan(&prefix, &prefix_end(&prefix), 1, false)?;
-    let Some((key, record)) = found.first() else {
-        return Ok(None);
-    };
-    let Record::Due(due) = &**record else {
-        return Err(Fault::Decode("a due item's key holds another".to_owned()));
-    };
-    Ok(due_time(key).map(|at| (at, due.kind.clone())))
 }

@@ -66,6 +66,7 @@ impl StatusExchange for Exchange {
                 .map(|mark| (mark.position.index, mark.digest))
                 .collect(),
             returned: core
+                .tasks
                 .deliveries
                 .report(core.sizes.batch(REPORTED_RETURNS_MAX)),
             rebuild_from: core.rebuild_from(),
@@ -101,13 +102,13 @@ impl StatusExchange for Exchange {
 
     fn heard(&self, from: u64, boot: u64) {
         if let Some(core) = self.0.upgrade() {
-            core.processes.heard(from, boot);
+            core.tasks.processes.heard(from, boot);
         }
     }
 
     fn unreachable(&self, peer: u64) {
         if let Some(core) = self.0.upgrade() {
-            core.processes.unreachable(peer);
+            core.tasks.processes.unreachable(peer);
         }
     }
 
@@ -136,7 +137,7 @@ impl StatusExchange for Exchange {
         if status.rebuild_from == core.node_id {
             core.send_files_to(from);
         }
-        core.as_leader(|office| {
+        core.with_office(|office| {
             for token in status.returned {
                 core.propose_detached(office, Mutation::ReturnTask(token));
             }

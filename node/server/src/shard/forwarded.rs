@@ -107,7 +107,7 @@ pub(super) mod tests {
         let (first, second) = (poll.next_try(), poll.next_try());
         assert_ne!(first, second);
         poll.answered();
-        let deliveries = &shard.core.deliveries;
+        let deliveries = &shard.core.tasks.deliveries;
         assert!(!deliveries.deliver(first, &task()), "nobody has it");
         assert!(deliveries.deliver(second, &task()), "the worker has it");
     }
@@ -117,7 +117,7 @@ pub(super) mod tests {
         let shard = shard();
         let mut poll = shard.forwarded_poll();
         let (first, second) = (poll.next_try(), poll.next_try());
-        let deliveries = &shard.core.deliveries;
+        let deliveries = &shard.core.tasks.deliveries;
         assert!(deliveries.deliver(first, &task()));
         assert_eq!(poll.task().await, task());
         poll.answered();

@@ -2,24 +2,17 @@
 //! knows cluster time. It serves clients once the cluster is set up.
 
 use super::{Class, Core, Office, Unavailable};
-use super::{loops, lost_tasks, mark, propose, soundness};
-use crate::{batch, outbox, outgoing, timers};
+use super::{propose, soundness};
 use std::collections::BTreeSet;
 use std::time::Duration;
-use steadfast_engine::id::QueueKey;
 use steadfast_engine::read::namespace;
-use steadfast_engine::rules::Rule;
 use steadfast_engine::tables::Meta;
-use steadfast_engine::{Fault, Mutation, Timestamp};
+use steadfast_engine::{Mutation, Timestamp};
 use tokio::time::{Instant, sleep, timeout};
 
 /// How long a new leader waits for the clocks of a majority. Nodes send theirs once a second.
 const CLOCKS_WAIT: Duration = Duration::from_secs(3);
 const CLOCKS_CHECK_INTERVAL: Duration = Duration::from_millis(20);
-/// Interval between checks for queues that have tasks but no polls.
-const UNATTENDED_CHECK_INTERVAL: Duration = Duration::from_millis(100);
-/// Interval between checks for unused queues.
-const SWEEP_INTERVAL: Duration = Duration::from_secs(1);
 /// How long the first leader waits for the engine versions of all members, which arrive within a
 /// second.
 const VERSIONS_WAIT: Duration = Duration::from_secs(5);
@@ -88,10 +81,10 @@ pub(super) async fn hand_over(core: &Core, to: Option<u64>, within: Duration) ->
     let Some(raft) = core.raft() else {
         return true;
     };
-    core.as_leader(|office| office.set_resigning(true));
+    core.with_office(|office| office.set_resigning(true));
     let settled = async {
         // New proposals are refused at once from here on, so the number of pending ones falls.
-        while core.as_leader(|office| office.pending.is_empty()) == Some(false) {
+        while core.with_office(|office| office.pending.is_empty()) == Some(false) {
             sleep(SETTLE_CHECK_INTERVAL).await;
         }
     };
@@ -106,12 +99,9 @@ pub(super) async fn hand_over(core: &Core, to: Option<u64>, within: Duration) ->
         // A proposal that is admitted before this node leaves office ends with an unknown outcome.
         drop(timeout(within, serves.changed()).await);
     }
-    core.as_leader(|office| {
+    core.with_office(|office| {
         office.set_resigning(false);
-        // This node still leads, and has claimed nothing meanwhile.
-        for queue in office.matching.waiting().1 {
-            core.request_claims(office, &queue);
-        }
+        core.duties.resume(office);
     });
     gone
 }
@@ -142,19 +132,9 @@ async fn lead(core: &Core, office: &Office, meta: &Meta) {
         tracing::warn!(%error, "this node could not begin to lead");
         return;
     }
-    core.limit_rates(office);
-    follow_versions(core, office);
+    let loops = core.duties.loops(core, office);
     core.open_office(office);
-    loops::run_all([
-        Box::pin(timers::run(core, office)),
-        Box::pin(outbox::run(core, office)),
-        Box::pin(outgoing::run(core, office)),
-        Box::pin(batch::run(core, office)),
-        Box::pin(mark::propose(core, office)),
-        Box::pin(lost_tasks::watch(core, office)),
-        Box::pin(watch_queues(core, office)),
-    ])
-    .await;
+    loops.await;
 }
 
 /// Starts cluster time. Waits up to [`CLOCKS_WAIT`] for the clocks of a majority: without them
@@ -226,46 +206,4 @@ async fn raise_engine_version_at_start(
     let raise = Mutation::RaiseEngineVersion(newest);
     let raised = core.propose(office, Class::Drains, raise)?;
     raised.await.unwrap_or(Err(Unavailable::Unknown)).map(drop)
-}
-
-/// Abandons sticky queues that have no polls, continues limited queues, and removes unused queues.
-async fn watch_queues(core: &Core, office: &Office) {
-    let mut swept = Instant::now();
-    loop {
-        core.beat(UNATTENDED_CHECK_INTERVAL).await;
-        follow_versions(core, office);
-        if swept.elapsed() >= SWEEP_INTERVAL {
-            swept = Instant::now();
-            office.matching.sweep();
-            office.workers.sweep();
-        }
-        for queue in office.matching.reopened() {
-            core.request_claims(office, &queue);
-        }
-        for queue in office.matching.unattended() {
-            match is_sticky(core, &queue) {
-                Ok(true) => core.propose_detached(office, Mutation::AbandonStickyQueue(queue)),
-                Ok(false) => {}
-                Err(fault) => tracing::error!(%fault, "a task queue cannot be read"),
-            }
-        }
-    }
-}
-
-/// Tells the matching whether the engine version in force has deployments.
-fn follow_versions(core: &Core, office: &Office) {
-    if let Ok(meta) = namespace::meta(&core.view()) {
-        office
-            .matching
-            .follow_versions(meta.follows(Rule::WorkerDeployments));
-    }
-}
-
-fn is_sticky(core: &Core, queue: &QueueKey) -> Result<bool, Fault> {
-    let run = steadfast_engine::read::queue::first_run(&core.view(), queue)?;
-    Ok(run.is_some_and(|run| {
-        run.workflow_task
-            .as_ref()
-            .is_some_and(|task| task.sticky && task.queue == queue.name)
-    }))
 }

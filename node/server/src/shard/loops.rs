@@ -8,7 +8,7 @@ use std::time::Duration;
 use tokio::time::{Instant, Sleep, sleep_until};
 
 /// Runs loops until all have ended. Unlike `join!`, polls only those that were woken.
-pub(super) async fn run_all<const COUNT: usize>(loops: [BoxFuture<'_, ()>; COUNT]) {
+pub(crate) async fn run_all<const COUNT: usize>(loops: [BoxFuture<'_, ()>; COUNT]) {
     FuturesUnordered::from_iter(loops).collect().await
 }
 

@@ -122,13 +122,13 @@ impl Processes {
 }
 
 /// Looks for lost tasks.
-pub(super) async fn watch(core: &Core, office: &Office) {
+pub(crate) async fn watch(core: &Core, office: &Office) {
     let mut before: Option<BTreeSet<u64>> = None;
     let mut recheck_until = Instant::now();
     let mut looked = Instant::now();
     loop {
         core.beat(CHECK_INTERVAL).await;
-        let Some(alive) = core.processes.alive(core.boot) else {
+        let Some(alive) = core.tasks.processes.alive(core.boot) else {
             continue;
         };
         let is_complete = before
@@ -158,7 +158,7 @@ async fn fail_lost_tasks(core: &Core, office: &Office, alive: &BTreeSet<u64>) ->
             resume::started_workflow_tasks(&core.view(), after.as_ref(), core.sizes.batch(PAGE))?;
         for task in page.tasks {
             let lost = !alive.contains(&task.poll.boot)
-                && core.processes.may_have_lost(&task, core.time.now());
+                && core.tasks.processes.may_have_lost(&task, core.time.now());
             if lost {
                 tracing::info!(
                     workflow_id = task.run.id,

@@ -17,7 +17,7 @@ const DISK_CHECK_INTERVAL: Duration = Duration::from_secs(1);
 const LOW_DISK_CHECK_INTERVAL: Duration = Duration::from_millis(100);
 
 /// Proposes marks by the size of the overlay, by the growth of the log, by age, and when writes pause.
-pub(super) async fn propose(core: &Core, office: &Office) {
+pub(crate) async fn propose(core: &Core, office: &Office) {
     let Some(raft) = core.raft() else { return };
     let mut proposed: Option<Instant> = None;
     // The end of the log when this loop last proposed a mark.
@@ -75,7 +75,7 @@ pub(super) async fn take(core: &Core) -> Result<u64, Unavailable> {
     if !core.store.wait_for_room_async().await {
         return Err(Unavailable::Stopping);
     }
-    core.as_leader(Office::propose_mark)
+    core.with_office(Office::propose_mark)
         .ok_or(Unavailable::NotLeader)?;
     let marked = durable.wait_for(|durable| {
         durable
@@ -126,7 +126,7 @@ pub(super) async fn watch_disk(core: &Core) {
         match room {
             Ok(room) => {
                 low = room.low;
-                let was_low = core.disk_low.swap(low, Ordering::Relaxed);
+                let was_low = core.health.disk_low.swap(low, Ordering::Relaxed);
                 let free = room.space.free;
                 if let Some(raft) = core.raft() {
                     raft.limit_held_log(if low { 0 } else { free / 2 });
@@ -166,7 +166,7 @@ pub(super) async fn flush_before_stop(core: &Core, within: Duration) {
     }
     let before = core.store.applied().map_or(0, |position| position.index);
     let mut durable = core.store.durable();
-    core.as_leader(Office::propose_mark);
+    core.with_office(Office::propose_mark);
     let marked = durable.wait_for(|durable| {
         durable
             .position

@@ -11,18 +11,11 @@ const QUARANTINED_MAX: usize = 10_000;
 
 pub(super) fn render(core: &Core, page: &mut Page) {
     core.telemetry.render(page);
-    let load = core.as_leader(|office| {
-        let (matching, queries) = (office.matching.counts(), office.queries.count());
-        (office.admission.load(), matching, queries)
-    });
-    // A node that does not lead has none of these.
-    let ((bytes, count), (waiting, held), queries) = load.unwrap_or_default();
+    let load = core.with_office(|office| office.admission.load());
+    let (bytes, count) = load.unwrap_or_default();
     page.gauge("admission_bytes", bytes as u64);
     page.gauge("admission_count", count as u64);
-    page.gauge("polls_waiting", waiting as u64);
-    page.gauge("polls_held", held as u64);
-    page.gauge("queries_waiting", queries as u64);
-    render_calls(core, page);
+    core.duties.render(core, page);
     page.gauge("applied_index", *core.applied.borrow());
     let reach = core.raft().map(|raft| raft.reach()).unwrap_or_default();
     // A leader that is cut off stays in office until it hears of another one.
@@ -132,13 +125,4 @@ pub(super) async fn count_leaders(core: &Core) {
         core.record_leader(leader, term);
         core.telemetry.leader_changes.add(1);
     }
-}
-
-fn render_calls(core: &Core, page: &mut Page) {
-    let counts = core.as_leader(|office| (office.calls.counts(), office.nexus_tasks.count()));
-    let (calls, tasks) = counts.unwrap_or_default();
-    page.gauge("nexus_tasks", tasks as u64);
-    page.gauge("nexus_queues_without_worker", calls.unserved_queues as u64);
-    page.gauge("outgoing_calls_in_flight", calls.in_flight as u64);
-    page.gauge("outgoing_breakers_open", calls.open_breakers as u64);
 }

@@ -1,32 +1,24 @@
 //! The office: everything that only a leader has. It exists while this node leads. Code that only a
 //! leader may run takes a reference to it.
 //!
-//! * Only the loops in `lead` hold the office while they wait, and they end first. All other code
-//!   borrows it for one step, by [`Core::as_leader`]. So the office is dropped at once when the
+//! * Only the leader's loops hold the office while they wait, and they end first. All other code
+//!   borrows it for one step, by [`Core::with_office`]. So the office is dropped at once when the
 //!   node leaves it.
 //! * The office owns the senders of all answers that its calls wait for. So dropping the office
-//!   ends these calls: polls and queries because this node does not lead, and proposals with an
-//!   unknown outcome.
-//! * Polls, proposals and queries have ids that no later office uses again. So a late log entry or
+//!   ends these calls: proposals with an unknown outcome, and the others because this node does
+//!   not lead.
+//! * These calls have ids that no later office uses again. So a late log entry or
 //!   a late answer never ends a call of a later office.
 
-use super::Core;
 use super::admission::{Admission, MUTATIONS_MAX};
 use super::pending::Pending;
 use super::propose::Queued;
-use crate::batch::BatchJobs;
-use crate::matching::Matching;
-use crate::nexus_tasks::NexusTasks;
-use crate::outbox::Outbox;
-use crate::outgoing::Calls;
-use crate::queries::Queries;
+use super::{Core, Work};
 use crate::sizes::Sizes;
-use crate::timers::Alarm;
-use crate::version_pollers::VersionPollers;
-use crate::workers::Workers;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use steadfast_engine::Mutation;
+use steadfast_engine::id::QueueKey;
 use tokio::sync::{Notify, mpsc};
 
 /// What only a leader has.
@@ -39,15 +31,7 @@ pub(crate) struct Office {
     /// The proposer's queue. It needs no limit: admission limits calls, and waiting polls limit
     /// claims.
     pub(super) queue: mpsc::UnboundedSender<Queued>,
-    pub(crate) matching: Matching,
-    pub(crate) queries: Queries,
-    pub(crate) alarm: Alarm,
-    pub(crate) outbox: Outbox,
-    pub(crate) calls: Calls,
-    pub(crate) nexus_tasks: NexusTasks,
-    pub(crate) batch_jobs: BatchJobs,
-    pub(crate) workers: Workers,
-    pub(crate) version_pollers: VersionPollers,
+    pub(crate) work: Work,
     /// False while the first leader sets up the cluster. Clients must wait then.
     serves: AtomicBool,
     /// True while this node hands over the leadership. It proposes nothing new then.
@@ -60,22 +44,18 @@ pub(crate) struct Office {
 
 impl Office {
     /// Creates an office and the receiver of its proposer's queue.
-    pub(super) fn new(id: u64, sizes: &Sizes) -> (Self, mpsc::UnboundedReceiver<Queued>) {
+    pub(super) fn new(
+        id: u64,
+        sizes: &Sizes,
+        work: Work,
+    ) -> (Self, mpsc::UnboundedReceiver<Queued>) {
         let (queue, queued) = mpsc::unbounded_channel();
         let office = Self {
             id,
             admission: Admission::new(sizes.mutation_bytes(), MUTATIONS_MAX),
             pending: Pending::default(),
             queue,
-            matching: Matching::new(),
-            queries: Queries::new(id, sizes.query_bytes),
-            alarm: Alarm::default(),
-            outbox: Outbox::default(),
-            calls: Calls::default(),
-            nexus_tasks: NexusTasks::new(sizes.request_bytes()),
-            batch_jobs: BatchJobs::default(),
-            workers: Workers::new(sizes.worker_bytes),
-            version_pollers: VersionPollers::new(),
+            work,
             serves: AtomicBool::new(false),
             resigning: AtomicBool::new(false),
             renewal: Notify::new(),
@@ -84,7 +64,17 @@ impl Office {
         (office, queued)
     }
 
-    pub(super) fn serves(&self) -> bool {
+    /// Requests a look at a queue's backlog. The proposer looks when it builds its next entries.
+    pub(crate) fn look_at(&self, queue: QueueKey) {
+        // The send fails only after the proposer loop has ended, and then the office ends.
+        drop(self.queue.send(Queued::Look(queue)));
+    }
+
+    pub(crate) fn has_proposals(&self) -> bool {
+        !self.pending.is_empty()
+    }
+
+    pub(crate) fn serves(&self) -> bool {
         self.serves.load(Ordering::Acquire)
     }
 
@@ -99,23 +89,24 @@ impl Office {
 
 impl Core {
     /// Runs a step that only a leader may do. Returns `None` if this node does not lead.
-    pub(crate) fn as_leader<R>(&self, step: impl FnOnce(&Office) -> R) -> Option<R> {
+    pub(crate) fn with_office<R>(&self, step: impl FnOnce(&Office) -> R) -> Option<R> {
         self.office.load().as_deref().map(step)
     }
 
     /// Returns whether this node leads and serves clients.
     pub(crate) fn in_office(&self) -> bool {
-        self.as_leader(Office::serves) == Some(true)
+        self.with_office(Office::serves) == Some(true)
     }
 
     /// Begins an office. The leader's loops must read the state only after this call: the state has
     /// all open work of earlier entries, whose effects reached no office. The state does not show
     /// which tasks never reached their workers, so this call returns those tasks to their queues.
     pub(super) fn take_office(&self) -> (Arc<Office>, mpsc::UnboundedReceiver<Queued>) {
-        let (office, queued) = Office::new(self.entropy.number(), &self.sizes);
+        let id = self.entropy.number();
+        let (office, queued) = Office::new(id, &self.sizes, self.duties.take_office(self, id));
         let office = Arc::new(office);
         self.office.store(Some(office.clone()));
-        for token in self.deliveries.returned() {
+        for token in self.tasks.deliveries.returned() {
             self.propose_detached(&office, Mutation::ReturnTask(token));
         }
         (office, queued)
@@ -136,9 +127,9 @@ impl Core {
         // The next leader may still commit the claim for a held poll. Apply then learns here that
         // the poll has left, and returns the task to its queue. No other poll becomes held, because
         // the proposer has ended.
-        for poll in office.matching.held() {
-            if poll.boot == self.boot {
-                self.deliveries.leave(poll);
+        for poll in self.duties.held_polls(&office) {
+            if self.is_own(poll) {
+                self.tasks.deliveries.leave(poll);
             }
         }
         let unknown = office.pending.len() as u64;

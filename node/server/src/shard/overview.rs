@@ -57,12 +57,12 @@ impl Core {
     /// about once a second, and not on Raft's threads.
     pub(super) fn measure(&self, space: Option<Space>) {
         let now_ms = self.now_ms();
-        let mut sampler = self.overview.0.lock().sampler;
+        let mut sampler = self.health.overview.0.lock().sampler;
         let sample = sampler.sample(now_ms, || self.telemetry.calls.latencies());
-        let is_due = sample.is_some() || self.overview.0.lock().own.memory_bytes == 0;
+        let is_due = sample.is_some() || self.health.overview.0.lock().own.memory_bytes == 0;
         // A simulated node has no process of its own.
         let memory = (self.may_block && is_due).then(resident_memory_bytes);
-        let mut state = self.overview.0.lock();
+        let mut state = self.health.overview.0.lock();
         state.sampler = sampler;
         state.own.disk_free_bytes = space.map_or(0, |space| space.free);
         state.own.disk_total_bytes = space.map_or(0, |space| space.total);
@@ -75,7 +75,7 @@ impl Core {
 
     /// Returns the report of this node.
     pub(super) fn report(&self) -> MemberReport {
-        let measured = self.overview.0.lock().own.clone();
+        let measured = self.health.overview.0.lock().own.clone();
         MemberReport {
             id: self.node_id,
             version: env!("CARGO_PKG_VERSION").to_owned(),
@@ -93,7 +93,7 @@ impl Core {
             at: Instant::now(),
             applied_here: *self.applied.borrow(),
         };
-        let mut state = self.overview.0.lock();
+        let mut state = self.health.overview.0.lock();
         if let Some(sample) = received.report.sample
             && members.contains_key(&from)
         {
@@ -105,7 +105,7 @@ impl Core {
 
     pub(super) fn record_leader(&self, leader: u64, term: u64) {
         let at_ms = self.now_ms();
-        let changes = &mut self.overview.0.lock().leader_changes;
+        let changes = &mut self.health.overview.0.lock().leader_changes;
         if changes.len() == LEADER_CHANGES_MAX {
             changes.pop_front();
         }
@@ -132,7 +132,7 @@ impl Shard {
         let core = &self.core;
         let peers = core.raft().map(|raft| raft.members().peers);
         let (peers, own, now_ms) = (peers.unwrap_or_default(), core.report(), core.now_ms());
-        let state = core.overview.0.lock();
+        let state = core.health.overview.0.lock();
         let others = state.others.iter().filter(|(id, _)| peers.contains_key(id));
         let others = others.map(|(_, other)| {
             let age_ms = u64::try_from(other.at.elapsed().as_millis()).unwrap_or(u64::MAX);

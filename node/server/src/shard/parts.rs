@@ -1,14 +1,22 @@
 //! The parts that a shard is built from.
 
-use super::{Shard, StateRecord};
+use super::StateRecord;
+use super::delivery::Deliveries;
+use super::lost_tasks::Processes;
+use super::overview::Overview;
+use super::soundness::Soundness;
+use super::worker_polls::WorkerPolls;
 use crate::clock::Clock;
 use crate::entropy::Entropy;
-use crate::outgoing::Outbound;
 use crate::sizes::Sizes;
+use parking_lot::Mutex;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, AtomicU64};
 use steadfast_engine::read::namespace;
 use steadfast_engine::{Fault, Tables};
 use steadfast_storage::state::StateStore;
+use tokio::time::Instant;
+use tokio_util::sync::CancellationToken;
 
 /// The initial settings that the first leader of a new cluster writes into the state.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -83,10 +91,47 @@ pub struct ShardParts {
     pub engine_version: u32,
 }
 
-impl Shard {
-    /// Sets what makes the calls to URLs outside the cluster. Without it, those calls fail.
-    pub fn set_outbound(&self, outbound: Arc<dyn Outbound>) {
-        let is_first = self.core.outbound.set(outbound).is_ok();
-        assert!(is_first, "a node has one way out");
+/// What a node knows of the polls that workers have sent to it, and of their tasks.
+#[derive(Debug)]
+pub(super) struct TaskDelivery {
+    pub(super) deliveries: Deliveries,
+    pub(super) worker_polls: WorkerPolls,
+    pub(super) processes: Processes,
+    /// Number of this process's last poll. Counts over all offices.
+    pub(super) polls: AtomicU64,
+    /// Cancelled when all polls must end with empty answers.
+    pub(super) ending: CancellationToken,
+}
+
+impl TaskDelivery {
+    pub(super) fn new(is_restart: bool) -> Self {
+        Self {
+            deliveries: Deliveries::default(),
+            worker_polls: WorkerPolls::new(is_restart),
+            processes: Processes::new(),
+            polls: AtomicU64::new(0),
+            ending: CancellationToken::new(),
+        }
+    }
+}
+
+/// What a node knows of its own health, and of the cluster's.
+#[derive(Debug)]
+pub(super) struct Health {
+    pub(super) disk_low: AtomicBool,
+    /// When this node last knew that there was a leader.
+    pub(super) led_at: Mutex<Instant>,
+    pub(super) soundness: Soundness,
+    pub(super) overview: Overview,
+}
+
+impl Health {
+    pub(super) fn new() -> Self {
+        Self {
+            disk_low: AtomicBool::new(false),
+            led_at: Mutex::new(Instant::now()),
+            soundness: Soundness::default(),
+            overview: Overview::default(),
+        }
     }
 }

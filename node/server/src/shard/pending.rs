@@ -1,11 +1,10 @@
 //! Proposals that wait for their outcome.
 
-use super::Unavailable;
 use super::admission::Admitted;
+use super::{Claimed, Unavailable};
 use parking_lot::{Mutex, MutexGuard};
 use std::collections::BTreeMap;
-use steadfast_engine::deployment::VersionId;
-use steadfast_engine::id::{PollId, QueueKey};
+use steadfast_engine::id::PollId;
 use steadfast_engine::{Refusal, Reply};
 use tokio::sync::oneshot;
 
@@ -21,8 +20,7 @@ pub(super) struct Waiting {
     pub(super) _admitted: Option<Admitted>,
     /// Polls that are reserved for this proposal.
     pub(super) polls: Vec<PollId>,
-    /// The queue and the version of the list in which this proposal claims a task.
-    pub(super) claim: Option<(QueueKey, Option<VersionId>)>,
+    pub(super) claim: Option<Claimed>,
 }
 
 /// All proposals of an office without an outcome yet. Admission and the number of polls limit them.

@@ -5,7 +5,7 @@ use super::admission::Admitted;
 use super::brake::Brake;
 use super::item::{BatchWriter, ENTRY_BYTES, ENTRY_MUTATIONS, encode_mark, encode_mutation};
 use super::pending::{Outcome, Waiting};
-use super::{Class, Core, Office, Unavailable};
+use super::{Claimed, Class, Core, Office, Unavailable};
 use futures::StreamExt;
 use futures::stream::FuturesUnordered;
 use std::collections::BTreeSet;
@@ -77,7 +77,7 @@ impl Core {
 
     /// Proposes without waiting and without admission. The number of waiting polls limits these
     /// proposals.
-    pub(super) fn propose_detached(&self, office: &Office, mutation: Mutation) {
+    pub(crate) fn propose_detached(&self, office: &Office, mutation: Mutation) {
         if self.proposes_nothing(office) {
             return;
         }
@@ -89,8 +89,36 @@ impl Core {
         }
     }
 
+    /// Encodes a claim for a held poll, and adds it to the pending proposals. Returns its sequence
+    /// number and its bytes, or gives `claimed` back.
+    pub(crate) fn add_claim(
+        &self,
+        office: &Office,
+        mutation: &Mutation,
+        poll: PollId,
+        claimed: Claimed,
+    ) -> Result<(u64, Vec<u8>), Claimed> {
+        let encoded = encode_mutation(mutation);
+        let encoded =
+            encoded.inspect_err(|error| tracing::error!(%error, "a claim was not proposed"));
+        let Ok(bytes) = encoded else {
+            return Err(claimed);
+        };
+        self.telemetry.claims.add(1);
+        self.telemetry.proposals.add(1);
+        let sequence = self.next_sequence();
+        let waiting = Waiting {
+            answer: None,
+            _admitted: None,
+            polls: vec![poll],
+            claim: Some(claimed),
+        };
+        office.pending.insert(sequence, waiting);
+        Ok((sequence, bytes))
+    }
+
     /// Returns whether this node must not propose. The next leader proposes the skipped mutations.
-    pub(super) fn proposes_nothing(&self, office: &Office) -> bool {
+    pub(crate) fn proposes_nothing(&self, office: &Office) -> bool {
         self.is_split() || office.is_resigning()
     }
 
@@ -158,28 +186,16 @@ impl Core {
         outcome: Outcome,
         used: &BTreeSet<PollId>,
     ) {
-        let Some(waiting) = office.pending.take(sequence) else {
+        let Some(mut waiting) = office.pending.take(sequence) else {
             return;
         };
         if outcome == Err(Unavailable::Unknown) {
             self.telemetry.unknown.add(1);
         }
-        let claimed = waiting.claim.clone();
-        if let (Some((queue, _)), Err(_)) = (&claimed, &outcome) {
-            office.matching.read_again(queue);
-        }
-        let again =
-            claimed.filter(|(queue, of)| office.matching.end_claim(queue.list(of.as_ref())));
-        for poll in waiting.finish(outcome) {
-            if !used.contains(&poll)
-                && let Some(queue) = office.matching.give_back(poll)
-            {
-                self.request_claims(office, &queue);
-            }
-        }
-        if let Some((queue, _)) = again {
-            self.request_claims(office, &queue);
-        }
+        let (claimed, has_failed) = (waiting.claim.take(), outcome.is_err());
+        let mut unused = waiting.finish(outcome);
+        unused.retain(|poll| !used.contains(poll));
+        self.duties.settle(office, claimed, has_failed, unused);
     }
 }
 
@@ -320,12 +336,11 @@ fn build_entries(
         }
     }
     for queue in looks {
-        for claim in core.claims_of(office, &queue) {
-            if let Some((sequence, bytes)) = core.encode_claim(office, claim) {
+        core.duties
+            .claim(core, office, &queue, &mut |sequence, bytes| {
                 batch.make_room(core, office, bytes.len(), &mut entries);
-                batch.push(core, office, sequence, &bytes, &[]);
-            }
-        }
+                batch.push(core, office, sequence, bytes, &[]);
+            });
     }
     batch.finish(core, office, &mut entries);
     entries
@@ -362,7 +377,7 @@ impl Batch {
     ) {
         let reservations: Vec<Reservation> = wanted
             .iter()
-            .flat_map(|queue| office.matching.reserve(queue))
+            .flat_map(|queue| core.duties.reserve(office, queue))
             .collect();
         if !reservations.is_empty() {
             core.telemetry.reservations.add(reservations.len() as u64);

@@ -8,7 +8,6 @@ use steadfast_engine::limits::Scope;
 use steadfast_engine::read::namespace::{by_number, setting_in};
 use steadfast_engine::tables::{Changes, KEY_BYTES_MAX, RECORD_BYTES_MAX, keys::SETTINGS};
 use steadfast_engine::{Fault, Key, Record, Tables};
-use steadfast_nexus::AllowedAddresses;
 use steadfast_planted::{Bug, planted};
 use steadfast_storage::codec;
 use steadfast_storage::state::{self, DecodeError, MAX_VALUE_BYTES, StateFault};
@@ -148,11 +147,6 @@ impl View {
         let found = by_number(self, namespace)?;
         let namespace = found.as_ref().map_or("", |found| &found.name);
         setting_in(self, key, &Scope { namespace, queue })
-    }
-
-    /// Returns the addresses to which the calls of a namespace may go.
-    pub(crate) fn allowed_addresses(&self, namespace: &str) -> Result<AllowedAddresses, Fault> {
-        crate::outgoing::http::allowed_addresses(self, namespace)
     }
 
     /// Returns the index of the last log entry that the view contains; 0 before the first.

@@ -99,7 +99,7 @@ impl Core {
     /// Stores the digests of a peer and compares all digests again.
     pub(super) fn record_digests(&self, from: u64, digests: &[(u64, u128)]) {
         let digests = digests.iter().copied().collect();
-        self.soundness.reports().insert(from, digests);
+        self.health.soundness.reports().insert(from, digests);
         self.judge();
     }
 
@@ -113,12 +113,12 @@ impl Core {
         let own = self.store.digests();
         let own = own.iter().map(|own| (own.position.index, own.digest));
         let verdict = {
-            let mut reports = self.soundness.reports();
+            let mut reports = self.health.soundness.reports();
             reports.retain(|node, _| members.peers.contains_key(node));
             reports.insert(self.node_id, own.collect());
             judge(&members.voters, &reports)
         };
-        let before = self.soundness.verdict.send_replace(verdict.clone());
+        let before = self.health.soundness.verdict.send_replace(verdict.clone());
         if before == verdict {
             return;
         }
@@ -142,12 +142,12 @@ impl Core {
 
     /// Returns whether this node's state differs from that of a majority.
     pub(super) fn in_minority(&self) -> bool {
-        self.soundness.differs(self.node_id)
+        self.health.soundness.differs(self.node_id)
     }
 
     /// Returns whether states differ and none has a majority. Writes are refused then.
     pub(super) fn is_split(&self) -> bool {
-        self.soundness.is_split()
+        self.health.soundness.is_split()
     }
 
     /// Returns 0 when all is well, 1 in the minority, 2 while no state has a majority.
@@ -164,7 +164,7 @@ impl Core {
         if !self.in_minority() {
             return 0;
         }
-        let sound = self.soundness.verdict.borrow().sound.clone();
+        let sound = self.health.soundness.verdict.borrow().sound.clone();
         let Some(raft) = self.raft() else { return 0 };
         let heard = raft.peers().into_iter().find(|peer| {
             sound.contains(&peer.id) && peer.last_contact.is_some_and(|ago| ago <= HEARD)
@@ -174,7 +174,7 @@ impl Core {
 
     /// Sends this node's files to a peer in the minority that has asked for them.
     pub(super) fn send_files_to(&self, peer: u64) {
-        if self.unsound() != 0 || !self.soundness.differs(peer) {
+        if self.unsound() != 0 || !self.health.soundness.differs(peer) {
             return;
         }
         if let Some(raft) = self.raft() {
@@ -185,7 +185,7 @@ impl Core {
 
 /// Waits until this node is in the minority.
 pub(super) async fn wait_for_minority(core: &Core) {
-    let mut verdict = core.soundness.verdict();
+    let mut verdict = core.health.soundness.verdict();
     let minority = |verdict: &Verdict| verdict.differing.contains(&core.node_id);
     // The shard holds the sender, so the wait cannot fail.
     drop(verdict.wait_for(minority).await);

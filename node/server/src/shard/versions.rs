@@ -93,7 +93,7 @@ impl Core {
         if wanted > now {
             let raise = Mutation::RaiseEngineVersion(wanted);
             let raised = self
-                .as_leader(|office| self.propose(office, Class::Drains, raise))
+                .with_office(|office| self.propose(office, Class::Drains, raise))
                 .unwrap_or(Err(Unavailable::NotLeader))?;
             raised.await.unwrap_or(Err(Unavailable::Unknown))??;
         }

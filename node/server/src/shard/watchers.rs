@@ -129,7 +129,7 @@ impl Core {
                 tracing::error!(%fault, "a read failed");
                 Unavailable::Stopping
             })?;
-            if is_reached || Instant::now() >= deadline || self.ending.is_cancelled() {
+            if is_reached || Instant::now() >= deadline || self.tasks.ending.is_cancelled() {
                 return Ok(view);
             }
             // Dropped before the wait, because a view costs memory.
@@ -137,7 +137,7 @@ impl Core {
             let _waiting_call = self.standing.enter();
             tokio::select! {
                 _ = timeout_at(deadline, changed) => {}
-                () = self.ending.cancelled() => {}
+                () = self.tasks.ending.cancelled() => {}
             }
         }
     }

@@ -1,6 +1,6 @@
 //! Feeds the metrics of task queues and workflows, on the leader.
 
-use super::{Core, Found, View};
+use super::{Core, View};
 use crate::telemetry::{LABELS_MAX, Page, task_type};
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -17,16 +17,8 @@ const COUNTED_TASKS_MAX: usize = 50_000;
 const BACKLOG_MAX: usize = 10_000;
 
 impl Core {
-    pub(super) fn count_poll(&self, queue: QueueKey, is_sticky: bool, polled: Option<&Found>) {
-        let waited = polled.map(|polled| match polled {
-            Found::Task(AssignedTask::Workflow(task)) => {
-                between(task.scheduled_at, task.started_at)
-            }
-            Found::Task(AssignedTask::Activity(task)) => {
-                between(task.attempt_scheduled_at, task.started_at)
-            }
-            Found::Direct(_) => Duration::ZERO,
-        });
+    /// Counts a poll, with the time that its task has waited. An empty poll has none.
+    pub(crate) fn count_poll(&self, queue: QueueKey, is_sticky: bool, waited: Option<Duration>) {
         let number = queue.namespace;
         let name = || name_of(&self.view(), number);
         self.telemetry.work.polled(queue, is_sticky, waited, name);
@@ -91,6 +83,13 @@ fn backlogs(core: &Core, view: &View) -> Result<BTreeMap<QueueKey, queue::Backlo
 fn name_of(view: &View, number: NamespaceNumber) -> String {
     let found = namespace::by_number(view, number).ok().flatten();
     found.map(|found| found.name.clone()).unwrap_or_default()
+}
+
+pub(crate) fn time_in_queue(task: &AssignedTask) -> Duration {
+    match task {
+        AssignedTask::Workflow(task) => between(task.scheduled_at, task.started_at),
+        AssignedTask::Activity(task) => between(task.attempt_scheduled_at, task.started_at),
+    }
 }
 
 fn between(from: Timestamp, until: Timestamp) -> Duration {

@@ -10,7 +10,7 @@ use parking_lot::{Mutex, MutexGuard};
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
 use std::time::Duration;
-use steadfast_engine::id::{QueueKey, TaskKind};
+use steadfast_engine::id::{NamespaceNumber, PollId, QueueKey, TaskKind, WorkerVersion};
 use steadfast_engine::mutation::TaskToken;
 use steadfast_engine::read::namespace::by_number;
 use tokio::time::Instant;
@@ -31,6 +31,19 @@ const CHECK_INTERVAL: Duration = Duration::from_millis(250);
 const REMEMBERED_MAX: usize = 20_000;
 /// Limit of a remembered instance key in bytes. SDKs send UUIDs.
 const KEY_BYTES_MAX: usize = 1_000;
+
+/// A worker's poll.
+#[derive(Debug, Clone, PartialEq)]
+pub struct Poll {
+    pub id: PollId,
+    pub queue: QueueKey,
+    /// Whether the queue is a worker's sticky queue.
+    pub sticky: bool,
+    pub identity: String,
+    pub worker: WorkerVersion,
+    /// The worker's limit for the whole queue.
+    pub tasks_per_second: Option<f64>,
+}
 
 /// The polls that this node holds, by the worker's instance key. Clones share the same state.
 #[derive(Debug, Default, Clone)]
@@ -150,14 +163,13 @@ fn is_remembered(instance_key: &str) -> bool {
     (1..=KEY_BYTES_MAX).contains(&instance_key.len())
 }
 
-/// Ends the polls of a worker whose shutdown is in the log.
-pub(super) fn end_polls(core: &Core, queues: &[QueueKey], instance_key: &str) {
-    let found = queues
-        .first()
-        .map(|it| by_number(&core.view(), it.namespace));
-    if let Some(Ok(Some(namespace))) = found {
-        let key = worker_key(&namespace.name, instance_key);
-        core.worker_polls.shut_down(&key);
+impl Core {
+    /// Ends the polls of a worker whose shutdown is in the log.
+    pub(crate) fn end_worker(&self, namespace: NamespaceNumber, instance_key: &str) {
+        if let Ok(Some(namespace)) = by_number(&self.view(), namespace) {
+            let key = worker_key(&namespace.name, instance_key);
+            self.tasks.worker_polls.shut_down(&key);
+        }
     }
 }
 
@@ -165,7 +177,7 @@ pub(super) fn end_polls(core: &Core, queues: &[QueueKey], instance_key: &str) {
 pub(super) async fn watch(core: &Core) {
     loop {
         core.beat(CHECK_INTERVAL).await;
-        for task in core.worker_polls.unanswered() {
+        for task in core.tasks.worker_polls.unanswered() {
             // Refused without harm if the worker has answered.
             core.return_task(task, "its worker has shut down");
         }

@@ -3,7 +3,7 @@
 use super::{Scope, faulted};
 use crate::api::status::{convert_refusal, invalid};
 use crate::api::{Api, validate};
-use crate::version_pollers::OpenPoll;
+use crate::leader::version_pollers::OpenPoll;
 use std::time::Duration;
 use steadfast_engine::deployment::{self, DeploymentChange, VersionId};
 use steadfast_engine::id::{QueueKey, TaskKind};
@@ -74,9 +74,9 @@ impl Scope<'_> {
             stored.is_none_or(|stored| stored.queues.is_empty())
         };
         let version = (self.number, id);
-        let open = shard.as_leader(|office| {
+        let open = shard.as_leader(|leader| {
             let retention = self.poller_retention();
-            office
+            leader
                 .version_pollers
                 .begin(version.clone(), instance_key, is_first, retention)
         });
@@ -93,7 +93,7 @@ impl Scope<'_> {
             Err(refusal) if refusal.code() == Code::ResourceExhausted => {
                 drop(open);
                 if is_first {
-                    shard.as_leader(|office| office.version_pollers.forget_refused(&version));
+                    shard.as_leader(|leader| leader.version_pollers.forget_refused(&version));
                 }
                 sleep_until(deadline.min(Instant::now() + REFUSAL_DELAY)).await;
                 Err(refusal)

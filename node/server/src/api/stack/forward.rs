@@ -89,7 +89,7 @@ impl Forward {
             channels: Channels::new(security.dialer()),
             room,
             handlers: handlers.prepare(),
-            packer: Packer::new(),
+            packer: Packer::new(api.shard.readers().has_threads()),
         }))
     }
 }

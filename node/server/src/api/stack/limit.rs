@@ -8,7 +8,7 @@ use super::{Answer, Call, Next, Step};
 use crate::api::Api;
 use crate::api::rpc::{Kind, Rpc};
 use crate::api::status::{convert_fault, exhausted_in};
-use crate::matching::Limiter;
+use crate::limiter::Limiter;
 use crate::shard::View;
 use parking_lot::Mutex;
 use std::collections::BTreeMap;

@@ -20,11 +20,19 @@ use tonic::body::Body;
 const AT_ONCE_MAX: usize = 4;
 
 #[derive(Debug, Clone)]
-pub(super) struct Packer(Arc<Semaphore>);
+pub(super) struct Packer {
+    /// False if the whole node runs on one thread. The answer's own task then compresses it.
+    has_threads: bool,
+    at_once: Arc<Semaphore>,
+}
 
 impl Packer {
-    pub(super) fn new() -> Self {
-        Self(Arc::new(Semaphore::new(AT_ONCE_MAX)))
+    pub(super) fn new(has_threads: bool) -> Self {
+        let at_once = Arc::new(Semaphore::new(AT_ONCE_MAX));
+        Self {
+            has_threads,
+            at_once,
+        }
     }
 
     /// Compresses a large answer if its caller accepts gzip. The work starts when the body is read,
@@ -49,16 +57,15 @@ impl Packer {
     }
 
     async fn try_pack(self, plain: Bytes) -> Option<Bytes> {
-        let permit = self.0.try_acquire_owned().ok()?;
-        let packed = tokio::task::spawn_blocking(move || {
+        if !self.has_threads {
+            return compress(message(&plain));
+        }
+        let permit = self.at_once.try_acquire_owned().ok()?;
+        let packed = steadfast_net::blocking(move || {
             let _permit = permit;
             compress(message(&plain))
         });
-        match packed.await {
-            Ok(packed) => packed,
-            Err(error) if error.is_panic() => std::panic::resume_unwind(error.into_panic()),
-            Err(_) => None,
-        }
+        packed.await.ok()?
     }
 }
 
@@ -93,9 +100,16 @@ mod tests {
 
     #[tokio::test]
     async fn an_answer_stays_plain_without_consent_or_gain() {
-        let packer = Packer::new();
+        let packer = Packer::new(true);
         assert!(!is_packed(&packer, "identity", &[7; 999]).await);
         assert!(!is_packed(&packer, "gzip", b"too short").await);
+    }
+
+    #[test]
+    fn a_node_on_one_thread_compresses_without_another() {
+        let packer = Packer::new(false);
+        let packed = is_packed(&packer, "gzip", &[7; 999]);
+        assert_eq!(packed.now_or_never(), Some(true));
     }
 
     #[test]
@@ -105,7 +119,7 @@ mod tests {
         let (release, held) = std::sync::mpsc::channel::<()>();
         runtime.spawn_blocking(move || held.recv());
         runtime.block_on(async {
-            let packer = Packer::new();
+            let packer = Packer::new(true);
             let send = || is_packed(&packer, "gzip", &[7; 999]);
             let mut first = futures::future::join_all((0..AT_ONCE_MAX).map(|_| send()));
             assert_eq!((&mut first).now_or_never(), None);

@@ -3,6 +3,7 @@
 use super::link;
 use crate::api::Api;
 use crate::api::status::{convert_fault, invalid};
+use crate::leader::outgoing::http::allowed_addresses;
 use steadfast_engine::callback::CallbackLimits;
 use steadfast_engine::read::namespace;
 use steadfast_engine::rules::Rule;
@@ -75,7 +76,7 @@ fn limits(api: &Api, namespace: &str) -> Result<CallbackLimits, Status> {
 impl Rules {
     fn of(api: &Api, namespace: &str) -> Result<Self, Status> {
         api.require_rule(Rule::Callbacks)?;
-        let addresses = api.shard.view().allowed_addresses(namespace);
+        let addresses = allowed_addresses(&api.shard.view(), namespace);
         Ok(Self {
             limits: limits(api, namespace)?,
             addresses: addresses.map_err(|fault| convert_fault(&fault))?,

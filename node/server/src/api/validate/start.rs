@@ -36,31 +36,34 @@ struct Start<'request> {
     priority: Option<&'request common::Priority>,
 }
 
+/// Reads the `Start` of either request.
+macro_rules! start_of {
+    ($request:ident) => {
+        Start {
+            workflow_type: $request.workflow_type.as_ref(),
+            task_queue: $request.task_queue.as_ref(),
+            execution_timeout: $request.workflow_execution_timeout.as_ref(),
+            run_timeout: $request.workflow_run_timeout.as_ref(),
+            task_timeout: $request.workflow_task_timeout.as_ref(),
+            start_delay: $request.workflow_start_delay.as_ref(),
+            request_id: &$request.request_id,
+            retry_policy: $request.retry_policy.as_ref(),
+            cron_schedule: &$request.cron_schedule,
+            input: $request.input.as_ref(),
+            memo: $request.memo.as_ref(),
+            links: &$request.links,
+            versioning_override: $request.versioning_override.as_ref(),
+            priority: $request.priority.as_ref(),
+        }
+    };
+}
+
 pub(crate) fn start(
     request: &wire::StartWorkflowExecutionRequest,
     limits: &Limits,
 ) -> Result<(), Status> {
-    if request.workflow_id.is_empty() {
-        return Err(invalid("WorkflowId is not set on request."));
-    }
-    check_length(&request.workflow_id, "WorkflowId", limits)?;
-    Start {
-        workflow_type: request.workflow_type.as_ref(),
-        task_queue: request.task_queue.as_ref(),
-        execution_timeout: request.workflow_execution_timeout.as_ref(),
-        run_timeout: request.workflow_run_timeout.as_ref(),
-        task_timeout: request.workflow_task_timeout.as_ref(),
-        start_delay: request.workflow_start_delay.as_ref(),
-        request_id: &request.request_id,
-        retry_policy: request.retry_policy.as_ref(),
-        cron_schedule: &request.cron_schedule,
-        input: request.input.as_ref(),
-        memo: request.memo.as_ref(),
-        links: &request.links,
-        versioning_override: request.versioning_override.as_ref(),
-        priority: request.priority.as_ref(),
-    }
-    .check(limits)?;
+    check_workflow_id(&request.workflow_id, limits)?;
+    start_of!(request).check(limits)?;
     policies(
         request.workflow_id_reuse_policy,
         request.workflow_id_conflict_policy,
@@ -83,31 +86,12 @@ pub(crate) fn signal_with_start(
     request: &wire::SignalWithStartWorkflowExecutionRequest,
     limits: &Limits,
 ) -> Result<(), Status> {
-    if request.workflow_id.is_empty() {
-        return Err(invalid("WorkflowId is not set on request."));
-    }
-    check_length(&request.workflow_id, "WorkflowId", limits)?;
+    check_workflow_id(&request.workflow_id, limits)?;
     if request.signal_name.is_empty() {
         return Err(invalid("signal not set"));
     }
     check_length(&request.signal_name, "signal name", limits)?;
-    Start {
-        workflow_type: request.workflow_type.as_ref(),
-        task_queue: request.task_queue.as_ref(),
-        execution_timeout: request.workflow_execution_timeout.as_ref(),
-        run_timeout: request.workflow_run_timeout.as_ref(),
-        task_timeout: request.workflow_task_timeout.as_ref(),
-        start_delay: request.workflow_start_delay.as_ref(),
-        request_id: &request.request_id,
-        retry_policy: request.retry_policy.as_ref(),
-        cron_schedule: &request.cron_schedule,
-        input: request.input.as_ref(),
-        memo: request.memo.as_ref(),
-        links: &request.links,
-        versioning_override: request.versioning_override.as_ref(),
-        priority: request.priority.as_ref(),
-    }
-    .check(limits)?;
+    start_of!(request).check(limits)?;
     if request.workflow_id_conflict_policy == i32::from(WorkflowIdConflictPolicy::Fail) {
         return Err(invalid(
             "Invalid WorkflowIDConflictPolicy: WORKFLOW_ID_CONFLICT_POLICY_FAIL is not supported for this operation.",
@@ -156,6 +140,13 @@ impl Start<'_> {
         }
         Ok(())
     }
+}
+
+fn check_workflow_id(id: &str, limits: &Limits) -> Result<(), Status> {
+    if id.is_empty() {
+        return Err(invalid("WorkflowId is not set on request."));
+    }
+    check_length(id, "WorkflowId", limits)
 }
 
 fn check_length(text: &str, what: &str, limits: &Limits) -> Result<(), Status> {

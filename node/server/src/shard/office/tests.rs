@@ -2,12 +2,11 @@ use super::super::delivery::tests::task;
 use super::super::forwarded::tests::shard;
 use super::super::{Class, Poll, Shard, Unavailable};
 use super::*;
-use crate::matching::Claim;
 use futures::FutureExt;
 use std::collections::BTreeSet;
 use std::time::Duration;
 use steadfast_engine::id::{NamespaceNumber, QueueKey, TaskKind, WorkerVersion};
-use steadfast_engine::{Effect, Mutation, Timestamp};
+use steadfast_engine::{Effect, Mutation};
 use tokio::time::Instant;
 
 fn poll(shard: &Shard) -> Poll {
@@ -64,34 +63,20 @@ async fn a_late_task_for_a_poll_of_a_lost_office_goes_back_to_its_queue() {
     let shard = shard();
     let core = &shard.core;
     let (office, queue) = core.take_office();
+    core.open_office(&office);
     let poll = poll(&shard);
     let minute = Instant::now() + Duration::from_secs(60);
-    let visit = crate::matching::Visit {
-        at: Timestamp(0),
-        has_deployment_options: false,
-    };
-    let answer = office.matching.register(&poll, minute, visit);
-    let reservation = office
-        .matching
-        .reserve(&poll.queue)
-        .pop()
-        .expect("a poll waits");
-    let claim = Claim {
-        version: None,
-        reservation: reservation.clone(),
-        task: None,
-    };
-    core.encode_claim(&office, claim).expect("a claim");
+    let mut polled = Box::pin(shard.poll(poll.clone(), minute));
+    assert!((&mut polled).now_or_never().is_none());
+    let mut held = core.duties.reserve(&office, &poll.queue);
+    let reservation = held.pop().expect("a poll waits");
     drop((office, queue));
     core.leave_office();
-    assert!(
-        answer.expect("room").await.is_err(),
-        "the worker polls again"
-    );
+    assert!(polled.await.is_err(), "the worker polls again");
     let task = Box::new(task());
     core.release(vec![Effect::TaskAssigned { reservation, task }]);
     assert_eq!(
-        core.deliveries.returned().len(),
+        core.tasks.deliveries.returned().len(),
         1,
         "the next leader is told"
     );

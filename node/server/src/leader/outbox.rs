@@ -3,6 +3,7 @@
 //! The loop walks through all messages and then begins again, so that a message that must wait does not block
 //! the others. Within one walk, the messages of one source are proposed in the order in which they were sent.
 
+use super::Leader;
 use crate::shard::{Class, Core, Office};
 use futures::future::join_all;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -49,7 +50,8 @@ struct Walk {
 }
 
 /// Delivers messages until cancelled.
-pub(crate) async fn run(core: &Core, office: &Office) {
+pub(super) async fn run(core: &Core, office: &Office) {
+    let outbox = &Leader::of(office).outbox;
     let mut after = None;
     let lost = match planted(Bug::OutboxLostWithLeader) {
         true => resume::outbox(&core.view(), None, DELIVERED_MAX).unwrap_or_default(),
@@ -73,12 +75,12 @@ pub(crate) async fn run(core: &Core, office: &Office) {
         if messages.is_empty() {
             match (walk.found, walk.delivered) {
                 // Returns at once if a message was added since the last look.
-                (false, _) => office.outbox.woken.notified().await,
+                (false, _) => outbox.woken.notified().await,
                 (true, false) => {
                     // If another proposal came in the meantime, this number is too low, and `is_blocked`
                     // returns false.
                     let proposals = began_at + walk.refused;
-                    office.outbox.refused_at.store(proposals, Ordering::Release);
+                    outbox.refused_at.store(proposals, Ordering::Release);
                     sleep(PAUSE).await;
                 }
                 (true, true) => {}

@@ -1,6 +1,7 @@
 //! The leader's loop for batch jobs. It finds the executions of each job and proposes one mutation for
 //! each of them, at a limited rate.
 
+use super::Leader;
 use crate::readers::{Lane, ReadError};
 use crate::shard::{Class, Core, Office, Unavailable};
 use futures::future::join_all;
@@ -46,7 +47,7 @@ impl BatchJobs {
 }
 
 /// Runs all batch jobs until cancelled.
-pub(crate) async fn run(core: &Core, office: &Office) {
+pub(super) async fn run(core: &Core, office: &Office) {
     let (mut known, mut jobs) = (BTreeSet::new(), FuturesUnordered::new());
     loop {
         match batch::all_running(&core.view(), JOBS_MAX) {
@@ -64,7 +65,7 @@ pub(crate) async fn run(core: &Core, office: &Office) {
             }
         }
         tokio::select! {
-            () = office.batch_jobs.begun.notified() => {}
+            () = Leader::of(office).batch_jobs.begun.notified() => {}
             Some(ended) = jobs.next() => {
                 known.remove(&ended);
             }

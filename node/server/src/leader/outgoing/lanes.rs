@@ -192,7 +192,7 @@ pub(super) mod tests {
         bytes: 10_000,
     };
 
-    pub(in crate::outgoing) fn destination(hash: u64) -> Destination {
+    pub(in crate::leader::outgoing) fn destination(hash: u64) -> Destination {
         Destination {
             namespace: NamespaceNumber(1),
             kind: CallKind::Callback,

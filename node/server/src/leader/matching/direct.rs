@@ -3,8 +3,9 @@
 
 use super::line::{Line, Waiter};
 use super::{Matching, State};
-use crate::queries::QueryTask;
-use crate::shard::{Found, Unavailable};
+use crate::leader::Found;
+use crate::leader::queries::QueryTask;
+use crate::shard::Unavailable;
 use std::borrow::Cow;
 use steadfast_engine::deployment::{QueueRouting, VersionId, ramp_hash};
 use steadfast_engine::id::QueueKey;

@@ -1,9 +1,10 @@
 //! The line of polls that wait on one queue.
 
-use super::limiter::Limiter;
 use super::rates::{Rates, WINDOW};
 use super::{BacklogScan, DirectTask, SeenPoller, Visit};
-use crate::shard::{Found, Poll};
+use crate::leader::Found;
+use crate::limiter::Limiter;
+use crate::shard::Poll;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::time::Duration;
 use steadfast_engine::deployment::{QueueRouting, VersionId};

@@ -1,30 +1,17 @@
 //! Workers' polls, on the leader.
 
-use super::effect::token;
-use super::{Core, Office, Shard, Unavailable};
-use crate::matching::{DirectTask, Visit};
-use crate::queries::QueryTask;
+use super::matching::Visit;
+use super::queries::QueryTask;
+use super::{DirectTask, Leader, claim};
+use crate::shard::{Poll, Shard, Unavailable, time_in_queue, token};
 use std::time::Duration;
 use steadfast_engine::effect::AssignedTask;
-use steadfast_engine::id::{PollId, QueueKey, TaskKind, WorkerVersion};
+use steadfast_engine::id::{PollId, QueueKey, TaskKind};
 use tokio::sync::oneshot;
 use tokio::time::{Instant, sleep_until, timeout};
 
 /// How long a poll waits beyond its deadline for the outcome of a proposal that holds it.
 const HELD_GRACE: Duration = Duration::from_millis(500);
-
-/// A worker's poll.
-#[derive(Debug, Clone, PartialEq)]
-pub struct Poll {
-    pub id: PollId,
-    pub queue: QueueKey,
-    /// Whether the queue is a worker's sticky queue.
-    pub sticky: bool,
-    pub identity: String,
-    pub worker: WorkerVersion,
-    /// The worker's limit for the whole queue.
-    pub tasks_per_second: Option<f64>,
-}
 
 /// The result of [`Shard::poll`].
 #[derive(Debug)]
@@ -45,7 +32,7 @@ pub(crate) enum Found {
 
 /// A registered poll. If its call is dropped, its task or query goes back.
 struct Registered<'a> {
-    core: &'a Core,
+    shard: &'a Shard,
     queue: QueueKey,
     poll: PollId,
     answer: oneshot::Receiver<Found>,
@@ -72,47 +59,42 @@ impl Shard {
         has_deployment_options: bool,
         deadline: Instant,
     ) -> Result<Option<Found>, Unavailable> {
-        self.core.poll(poll, has_deployment_options, deadline).await
-    }
-}
-
-impl Core {
-    pub(super) async fn poll(
-        &self,
-        poll: Poll,
-        has_deployment_options: bool,
-        deadline: Instant,
-    ) -> Result<Option<Found>, Unavailable> {
-        self.wait_for_office().await?;
-        if self.ending.is_cancelled() {
+        let core = &self.core;
+        core.wait_for_office().await?;
+        if self.polls_end().is_cancelled() {
             return Ok(None);
         }
         let visit = Visit {
-            at: self.time.clock().wall(),
+            at: core.time.clock().wall(),
             has_deployment_options,
         };
-        let answer = self.as_leader(|office| {
-            let answer = office.matching.register(&poll, deadline, visit)?;
+        let answer = core.with_office(|office| {
+            let leader = Leader::of(office);
+            let answer = leader.matching.register(&poll, deadline, visit)?;
             match poll.queue.kind {
-                TaskKind::Workflow | TaskKind::Activity => self.request_claims(office, &poll.queue),
-                TaskKind::Nexus => office.calls.polled(&poll.queue),
+                TaskKind::Workflow | TaskKind::Activity => claim::request(office, &poll.queue),
+                TaskKind::Nexus => leader.calls.polled(&poll.queue),
             }
             Ok::<_, Unavailable>(answer)
         });
         let mut registered = Registered {
-            core: self,
+            shard: self,
             queue: poll.queue,
             poll: poll.id,
             answer: answer.ok_or(Unavailable::NotLeader)??,
         };
         let polled = registered.wait(deadline).await?;
         let counter = if polled.is_some() {
-            &self.telemetry.polls_answered
+            &core.telemetry.polls_answered
         } else {
-            &self.telemetry.polls_empty
+            &core.telemetry.polls_empty
         };
         counter.add(1);
-        self.count_poll(registered.queue.clone(), poll.sticky, polled.as_ref());
+        let waited = polled.as_ref().map(|polled| match polled {
+            Found::Task(task) => time_in_queue(task),
+            Found::Direct(_) => Duration::ZERO,
+        });
+        core.count_poll(registered.queue.clone(), poll.sticky, waited);
         Ok(polled)
     }
 }
@@ -124,7 +106,7 @@ impl Registered<'_> {
             // The sender is gone when this node has left its office.
             polled = &mut self.answer => return polled.map(Some).map_err(|_| Unavailable::NotLeader),
             () = sleep_until(deadline) => {}
-            () = self.core.ending.cancelled() => {}
+            () = self.shard.polls_end().cancelled() => {}
         }
         if self.leave_line() {
             return Ok(None);
@@ -138,8 +120,8 @@ impl Registered<'_> {
 
     /// Takes the poll out of its line. Returns false when the poll is held or already answered.
     fn leave_line(&self) -> bool {
-        let left = |office: &Office| office.matching.leave(&self.queue, self.poll);
-        self.core.as_leader(left) == Some(true)
+        let left = |leader: &Leader| leader.matching.leave(&self.queue, self.poll);
+        self.shard.as_leader(left) == Some(true)
     }
 }
 
@@ -150,14 +132,15 @@ impl Drop for Registered<'_> {
         self.leave_line();
         match self.answer.try_recv() {
             // Each node returns the tasks of its own polls.
-            Ok(Found::Task(task)) if self.poll.boot == self.core.boot => {
-                self.core
+            Ok(Found::Task(task)) if self.shard.core.is_own(self.poll) => {
+                self.shard
+                    .core
                     .return_task(token(&task).clone(), "its call was dropped");
             }
             Ok(Found::Direct(task)) => {
                 // Without an office the task has ended as well.
-                self.core
-                    .as_leader(|office| office.matching.return_direct(&self.queue, task));
+                self.shard
+                    .as_leader(|leader| leader.matching.return_direct(&self.queue, task));
             }
             Ok(Found::Task(_)) | Err(_) => {}
         }

@@ -298,7 +298,7 @@ async fn a_full_queue_refuses_a_new_query_but_takes_one_back() {
     let matching = Matching::new();
     let query = |id: &str| {
         DirectTask::Query(
-            crate::queries::QueryTask {
+            crate::leader::queries::QueryTask {
                 run: RunRef::workflow(NamespaceNumber(1), "w".into(), 1),
                 id: id.to_owned(),
                 query: Default::default(),

@@ -1,8 +1,9 @@
 //! Passes Nexus tasks to workers. The tasks are part of the leader's office, and never in the log:
 //! the caller of a task that is lost calls again.
 
-use crate::matching::DirectTask;
-use crate::shard::{Office, Shard, Unavailable, View};
+use crate::leader::Leader;
+use crate::leader::matching::DirectTask;
+use crate::shard::{Shard, Unavailable, View};
 use parking_lot::Mutex;
 use prost::Message;
 use std::collections::BTreeMap;
@@ -147,7 +148,7 @@ impl Offered {
     /// Offers a task under a random id. It waits up to `limit` for a worker, and then up to `limit`
     /// for the answer, but never beyond `deadline`.
     pub(crate) fn new(
-        office: &Office,
+        leader: &Leader,
         view: &dyn Fn() -> View,
         (queue, id): (QueueKey, String),
         request: Request,
@@ -162,16 +163,16 @@ impl Offered {
             deadline,
             answer,
         };
-        office.nexus_tasks.add(&id, entry)?;
+        leader.nexus_tasks.add(&id, entry)?;
         let offered = Self {
-            state: office.nexus_tasks.state.clone(),
+            state: leader.nexus_tasks.state.clone(),
             queue,
             id,
             taken_by: deadline.min(Instant::now() + limit),
             answer: answered,
         };
         let task = DirectTask::Nexus(offered.id.clone());
-        office.offer_direct(view, &offered.queue, task)?;
+        leader.offer_direct(view, &offered.queue, task)?;
         Ok(offered)
     }
 
@@ -199,8 +200,8 @@ impl Offered {
     }
 
     /// Takes the task out of its line, if it is still there.
-    pub(crate) fn withdraw(&self, office: &Office) {
-        office.matching.withdraw_direct(&self.queue, &self.id);
+    pub(crate) fn withdraw(&self, leader: &Leader) {
+        leader.matching.withdraw_direct(&self.queue, &self.id);
     }
 }
 
@@ -222,13 +223,13 @@ pub(crate) async fn dispatch(
     struct Waiting<'a>(&'a Shard, Offered);
     impl Drop for Waiting<'_> {
         fn drop(&mut self) {
-            self.0.as_leader(|office| self.1.withdraw(office));
+            self.0.as_leader(|leader| self.1.withdraw(leader));
         }
     }
     let times = (deadline.saturating_duration_since(Instant::now()), deadline);
-    let offer = |office: &Office| {
+    let offer = |leader: &Leader| {
         Offered::new(
-            office,
+            leader,
             &|| shard.view(),
             (queue, shard.uuid()),
             request,

@@ -36,12 +36,12 @@ impl Limiter {
         }
     }
 
-    pub(super) fn per_second(&self) -> f64 {
+    pub(crate) fn per_second(&self) -> f64 {
         self.per_second
     }
 
     /// Changes the rate. What was available stays, up to the new burst.
-    pub(super) fn set(&mut self, per_second: f64) {
+    pub(crate) fn set(&mut self, per_second: f64) {
         self.refill();
         self.per_second = per_second;
         self.available = self.available.min(burst(per_second * self.burst_seconds));
@@ -59,19 +59,19 @@ impl Limiter {
     }
 
     /// Returns a share that no task has used.
-    pub(super) fn put_back(&mut self) {
+    pub(crate) fn put_back(&mut self) {
         self.available = (self.available + 1.0).min(burst(self.per_second * self.burst_seconds));
     }
 
     /// Returns whether a task may go now.
-    pub(super) fn is_open(&mut self) -> bool {
+    pub(crate) fn is_open(&mut self) -> bool {
         self.refill();
         self.available >= 1.0
     }
 
     /// Returns when the next task may go. Returns `None` if one may go now. A rate of zero is looked
     /// at again after [`WAIT_MAX`].
-    pub(super) fn closed_until(&mut self) -> Option<Instant> {
+    pub(crate) fn closed_until(&mut self) -> Option<Instant> {
         if self.is_open() {
             return None;
         }
@@ -80,12 +80,12 @@ impl Limiter {
     }
 
     /// Returns whether a new limiter would allow the same tasks.
-    pub(super) fn is_full(&mut self) -> bool {
+    pub(crate) fn is_full(&mut self) -> bool {
         self.refill();
         self.available >= burst(self.per_second * self.burst_seconds)
     }
 
-    pub(super) fn was_active_within(&self, time: Duration) -> bool {
+    pub(crate) fn was_active_within(&self, time: Duration) -> bool {
         self.refused_at.is_some_and(|at| at.elapsed() < time)
     }
 

@@ -9,7 +9,7 @@ mod registry;
 
 pub use registry::{QueryAnswer, QueryTask};
 
-use crate::matching::{DirectTask, STICKY_GRACE};
+use crate::leader::matching::{DirectTask, STICKY_GRACE};
 use crate::shard::{Shard, Unavailable};
 use registry::{Delivery, PendingQuery, Registry, Ticket};
 use std::collections::BTreeMap;
@@ -73,7 +73,7 @@ pub(crate) async fn query(
     let buffered_max = buffered_max(&shard.view());
     let event_id = first_informed_start(run);
     let mut pending = shard
-        .as_leader(|office| office.queries.0.register(run.run.clone(), query, event_id))
+        .as_leader(|leader| leader.queries.0.register(run.run.clone(), query, event_id))
         .ok_or(Unavailable::NotLeader)??;
     loop {
         let run = read_run(shard, pending.ticket.run())?;
@@ -223,7 +223,7 @@ async fn query_directly(
 ) -> Result<QueryAnswer, QueryError> {
     let offer = |queue: &QueueKey, ticket: &Ticket, route| {
         let task = DirectTask::Query(ticket.task(), route);
-        let offered = shard.as_leader(|office| office.offer_direct(&|| shard.view(), queue, task));
+        let offered = shard.as_leader(|leader| leader.offer_direct(&|| shard.view(), queue, task));
         offered.unwrap_or(Err(Unavailable::NotLeader))
     };
     let route = Route::of_run(run);
@@ -281,7 +281,7 @@ fn check_drained(shard: &Shard, queue: &QueueKey, route: &Route) -> Result<(), Q
     let status = version_status(&shard.view(), queue.namespace, version);
     let status = status.map_err(|broken| broken_state(&broken))?;
     if status == Some(WorkerDeploymentVersionStatus::Drained)
-        && shard.as_leader(|office| office.matching.lacks_pollers(queue, version)) == Some(true)
+        && shard.as_leader(|leader| leader.matching.lacks_pollers(queue, version)) == Some(true)
     {
         return Err(QueryError::NotReady(format!(
             "the workflow is pinned to the drained version '{version}', which has no pollers: start \
@@ -300,7 +300,7 @@ fn has_worker(shard: &Shard, queue: &QueueKey) -> Result<bool, QueryError> {
 
 /// Returns whether a worker has polled a queue within this time.
 fn polled_within(shard: &Shard, queue: &QueueKey, within: Duration) -> bool {
-    shard.as_leader(|office| office.matching.polled_within(queue, within)) == Some(true)
+    shard.as_leader(|leader| leader.matching.polled_within(queue, within)) == Some(true)
 }
 
 /// A query in the line of a queue. Dropping this value removes the query from the line.
@@ -335,7 +335,7 @@ impl Offer<'_> {
     fn withdraw(&self) -> bool {
         let id = self.ticket.id();
         self.shard
-            .as_leader(|office| office.matching.withdraw_direct(self.queue, id))
+            .as_leader(|leader| leader.matching.withdraw_direct(self.queue, id))
             .unwrap_or_default()
     }
 }

@@ -10,8 +10,9 @@
 
 mod work;
 
+use super::{LeaderDuties, LeaderLoad, look_twice};
 use crate::clock::{Clock, VirtualClock, nanos};
-use crate::shard::{LeaderLoad, Shard, look_twice};
+use crate::shard::Shard;
 use parking_lot::Mutex;
 use std::sync::Arc;
 use std::time::Duration;
@@ -74,7 +75,9 @@ struct Sleep {
 
 /// Makes a node answer Temporal's TestService, and starts the task that moves its clock.
 pub fn start(shard: &Shard, clock: Arc<VirtualClock>) {
-    shard.set_time_skipping(TimeSkipping::new(clock));
+    let skipping = &LeaderDuties::of(&shard.core).time_skipping;
+    let is_first = skipping.set(TimeSkipping::new(clock)).is_ok();
+    assert!(is_first, "a node has one clock");
     let (watchdog, shard) = (shard.watchdog(), shard.clone());
     watchdog.task("time skipping", async move {
         if let Some(skipping) = shard.time_skipping() {

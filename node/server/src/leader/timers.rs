@@ -1,6 +1,7 @@
 //! The leader's loop over the index of due times: fires timers, time-outs and retries. It also
 //! continues long deletions, which run in slices.
 
+use super::Leader;
 use crate::shard::{Class, Core, Office, Unavailable};
 use futures::future::join_all;
 use parking_lot::{Mutex, MutexGuard};
@@ -103,8 +104,8 @@ impl Alarm {
 }
 
 /// Fires due items until cancelled.
-pub(crate) async fn run(core: &Core, office: &Office) {
-    let alarm = &office.alarm;
+pub(super) async fn run(core: &Core, office: &Office) {
+    let alarm = &Leader::of(office).alarm;
     let forgets = planted(Bug::TimersLostWithLeader).then(|| core.time.now());
     loop {
         // Set before the scan, so that each item that is added after the scan wakes the loop.

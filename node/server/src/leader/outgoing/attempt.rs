@@ -1,7 +1,8 @@
 //! One attempt of an outgoing call, from its request to its recorded outcome.
 
 use super::{PAUSE, outcome};
-use crate::nexus_tasks::{NoAnswer, Offered, Receipt};
+use crate::leader::nexus_tasks::{NoAnswer, Offered, Receipt};
+use crate::leader::{Leader, LeaderDuties};
 use crate::shard::{Class, Core, Office, Unavailable};
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::time::Duration;
@@ -10,6 +11,7 @@ use steadfast_engine::outgoing::{
     self, CALLBACK_TOKEN_HEADER, Call, CallKind, CallOutcome, CallRequest, CallbackToken,
     Completion, ReadyCall, SYSTEM_CALLBACK_URL, Target,
 };
+use steadfast_engine::read::completion::has_arrived;
 use steadfast_engine::read::namespace;
 use steadfast_engine::time::Span;
 use steadfast_engine::{Fault, Mutation, Refusal, Reply, Tables, Timestamp};
@@ -177,7 +179,7 @@ impl Attempt<'_> {
     }
 
     async fn call_outside(self, call: Call, limit: Duration) -> CallOutcome {
-        let Some(outbound) = self.core.outbound.get() else {
+        let Some(outbound) = LeaderDuties::of(self.core).outbound.get() else {
             return outcome::error(call_error("this node makes no HTTP calls", true));
         };
         let caller = self.ready.call.run.namespace;
@@ -195,7 +197,7 @@ impl Attempt<'_> {
         add_headers(&mut request);
         let id = self.core.entropy.uuid();
         let mut offered = Offered::new(
-            self.office,
+            Leader::of(self.office),
             &|| self.core.view(),
             (queue, id),
             request,
@@ -211,7 +213,7 @@ impl Attempt<'_> {
                 Some((outcome::error(failure), None))
             }
             Err(NoAnswer::NotTaken | NoAnswer::Unavailable(_)) => {
-                offered.withdraw(self.office);
+                offered.withdraw(Leader::of(self.office));
                 None
             }
         }
@@ -228,9 +230,17 @@ impl Attempt<'_> {
         if let Some(token) = headers.get("nexus-operation-token") {
             completion.operation_token.clone_from(token);
         }
+        // The completion and the callback's outcome are two log entries. If a leader is lost between
+        // them, the next one repeats the completion, and finds no operation.
+        let (operation, closed_at) = (token.clone(), completion.close_time);
+        let is_repeated = || {
+            let read = |since| has_arrived(&self.core.view(), &operation, since);
+            closed_at.is_some_and(|since| read(since).unwrap_or(false))
+        };
         let mutation = Mutation::CompleteNexusOperation { token, completion };
         match self.propose(mutation).await? {
             Ok(_) => Some(CallOutcome::Accepted),
+            Err(Refusal::NotFound(_)) if is_repeated() => Some(CallOutcome::Accepted),
             Err(refusal @ (Refusal::NotFound(_) | Refusal::NamespaceNotFound(_))) => {
                 refused("NOT_FOUND", &refusal.to_string())
             }
@@ -252,7 +262,7 @@ impl Attempt<'_> {
             SYSTEM_CALLBACK_URL,
         );
         // One quarantined caller must not block the others. A test's clock leaves breakers behind.
-        if destination == system || self.core.skips_time() {
+        if destination == system || LeaderDuties::of(self.core).time_skipping.get().is_some() {
             return;
         }
         let has_failed = matches!(
@@ -262,8 +272,7 @@ impl Attempt<'_> {
                 ..
             }
         );
-        if self
-            .office
+        if Leader::of(self.office)
             .calls
             .state
             .lock()

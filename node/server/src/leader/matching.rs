@@ -14,7 +14,6 @@ mod direct;
 mod fair_claims;
 mod fairness;
 mod key_limits;
-mod limiter;
 mod line;
 mod pollers;
 mod rates;
@@ -25,9 +24,8 @@ pub(crate) use fairness::FairnessSettings;
 pub(crate) use pollers::RecentPollers;
 pub(crate) use rates::TaskRates;
 
-pub(crate) use limiter::Limiter;
-
-use crate::shard::{Found, Poll, Unavailable};
+use crate::leader::Found;
+use crate::shard::{Poll, Unavailable};
 use fairness::FairBacklog;
 use line::{Line, POLLER_RETENTION, Waiter};
 use parking_lot::{Mutex, MutexGuard};

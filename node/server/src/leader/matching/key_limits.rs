@@ -1,6 +1,6 @@
 //! Limits how fast a task queue gives out the tasks of each fairness key.
 
-use super::limiter::Limiter;
+use crate::limiter::Limiter;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use tokio::time::Instant;

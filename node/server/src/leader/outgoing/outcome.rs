@@ -1,6 +1,6 @@
 //! Converts the answer of a worker into the outcome of its call.
 
-use crate::nexus_tasks::Answer;
+use crate::leader::nexus_tasks::Answer;
 use steadfast_engine::outgoing::{CallKind, CallOutcome};
 use steadfast_engine::proto::Proto;
 use steadfast_nexus::{failure, link};

@@ -1,13 +1,14 @@
 //! Offers queries and Nexus tasks to the polls of the version that must get them. `view` returns the
 //! newest state at each call.
 
-use super::{DirectTask, Office, Unavailable, View};
+use super::{DirectTask, Leader};
+use crate::shard::{Unavailable, View};
 use steadfast_engine::deployment::{QueueRouting, queue_routing};
 use steadfast_engine::id::QueueKey;
 
-impl Office {
+impl Leader {
     /// Gives a direct task to the next poll of its version, or keeps it until such a poll comes.
-    pub(crate) fn offer_direct(
+    pub(super) fn offer_direct(
         &self,
         view: &dyn Fn() -> View,
         queue: &QueueKey,

@@ -10,6 +10,7 @@ pub(crate) mod http;
 mod lanes;
 mod outcome;
 
+use super::Leader;
 use crate::shard::{Core, Office, Shard};
 use attempt::Next;
 use breaker::Breakers;
@@ -122,8 +123,9 @@ impl Calls {
 }
 
 /// Makes calls until cancelled.
-pub(crate) async fn run(core: &Core, office: &Office) {
-    let calls = &office.calls;
+pub(super) async fn run(core: &Core, office: &Office) {
+    let leader = Leader::of(office);
+    let calls = &leader.calls;
     let mut lanes = Lanes::new(Load {
         calls: CALLS_MAX,
         bytes: core.sizes.call_bytes(),
@@ -137,7 +139,7 @@ pub(crate) async fn run(core: &Core, office: &Office) {
             let Some(destination) = lanes.next() else {
                 break;
             };
-            match next_call(core, office, &mut lanes, destination) {
+            match next_call(core, leader, &mut lanes, destination) {
                 Ok(Some((ready, next))) => running.push(attempt::run(core, office, ready, next)),
                 Ok(None) => {}
                 Err(fault) => {
@@ -205,11 +207,11 @@ fn wake_lanes(calls: &Calls, lanes: &mut Lanes) {
 /// Takes the next call of a lane. Returns `None` if the lane must wait, or has no more calls.
 fn next_call(
     core: &Core,
-    office: &Office,
+    leader: &Leader,
     lanes: &mut Lanes,
     destination: Destination,
 ) -> Result<Option<(ReadyCall, Next)>, Fault> {
-    let opened_until = office.calls.state.lock().breakers.opened_until(destination);
+    let opened_until = leader.calls.state.lock().breakers.opened_until(destination);
     match opened_until {
         Some(until) if Instant::now() < until => {
             lanes.sleep(destination, until);
@@ -227,8 +229,8 @@ fn next_call(
     let next = attempt::prepare(core, &view, &ready);
     if let Some(queue) = next.queue() {
         // The lock comes first, so that no poll arrives unseen between the look and the note.
-        let mut state = office.calls.state.lock();
-        if !office.matching.polled_within(&queue, attempt::WORKER_GRACE) {
+        let mut state = leader.calls.state.lock();
+        if !leader.matching.polled_within(&queue, attempt::WORKER_GRACE) {
             let waiting = state.unserved.entry(queue.clone()).or_default();
             waiting.insert(destination);
             lanes.wait_for_worker(destination, queue, Instant::now() + TARGET_CHECK_INTERVAL);
@@ -262,7 +264,7 @@ pub(crate) fn is_blocked(
 ) -> bool {
     let destination = Destination::new(caller, kind, name);
     let until =
-        shard.as_leader(|office| office.calls.state.lock().breakers.opened_until(destination));
+        shard.as_leader(|leader| leader.calls.state.lock().breakers.opened_until(destination));
     until.flatten().is_some_and(|until| Instant::now() < until)
 }
 

@@ -6,6 +6,7 @@
 pub mod activity;
 pub mod api_key;
 pub mod batch;
+pub mod completion;
 pub mod deployment;
 pub mod describe;
 pub mod history;

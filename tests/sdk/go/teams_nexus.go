@@ -3,7 +3,6 @@ package main
 import (
 	"context"
 	"errors"
-	"strings"
 	"sync"
 	"time"
 
@@ -11,7 +10,6 @@ import (
 	enums "go.temporal.io/api/enums/v1"
 	nexuspb "go.temporal.io/api/nexus/v1"
 	"go.temporal.io/api/operatorservice/v1"
-	workflowpb "go.temporal.io/api/workflow/v1"
 	"go.temporal.io/sdk/client"
 	"go.temporal.io/sdk/temporal"
 	"go.temporal.io/sdk/temporalnexus"
@@ -98,12 +96,6 @@ func createEndpoint(s story) {
 	s.check(err)
 }
 
-// isDelivered also accepts a callback that a new leader has repeated after it had ended its operation.
-func isDelivered(callback *workflowpb.CallbackInfo) bool {
-	return callback.State == enums.CALLBACK_STATE_SUCCEEDED ||
-		strings.HasSuffix(callback.LastAttemptFailure.GetMessage(), "operation not found")
-}
-
 // nexusCalls calls operations with each plan at once. Each must end once, in its own way.
 func nexusCalls(s story) {
 	var ended sync.WaitGroup
@@ -132,7 +124,7 @@ func nexusCalls(s story) {
 			s.equal(len(started[0].Links), 1)
 			s.equal(started[0].Links[0].GetWorkflowEvent().GetWorkflowId(), order.ID)
 			s.equal(len(s.describe(order.ID).Callbacks), 1)
-			s.await(true, func() any { return isDelivered(s.describe(order.ID).Callbacks[0]) })
+			s.await(enums.CALLBACK_STATE_SUCCEEDED, func() any { return s.describe(order.ID).Callbacks[0].State })
 		})
 	}
 	ended.Wait()

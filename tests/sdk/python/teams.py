@@ -17,7 +17,7 @@ from temporalio.api.enums.v1 import CallbackState, EventType, VersionDrainageSta
 from temporalio.api.history.v1 import HistoryEvent
 from temporalio.api.nexus.v1 import EndpointSpec, EndpointTarget
 from temporalio.api.operatorservice.v1 import CreateNexusEndpointRequest
-from temporalio.api.workflow.v1 import CallbackInfo, VersioningOverride, WorkflowExecutionOptions
+from temporalio.api.workflow.v1 import VersioningOverride, WorkflowExecutionOptions
 from temporalio.api.workflowservice import v1 as wire
 from temporalio.client import Client, WorkflowHandle
 from temporalio.common import WorkerDeploymentVersion
@@ -158,12 +158,6 @@ async def rollout(client: Client, name: str) -> None:
     check({task.deployment_version.build_id for task in tasks}, {"1"})
 
 
-def is_delivered(callback: CallbackInfo) -> bool:
-    """Also accepts a callback that a new leader has repeated after it had ended its operation."""
-    is_repeated = callback.last_attempt_failure.message.endswith("operation not found")
-    return is_repeated or callback.state == CallbackState.CALLBACK_STATE_SUCCEEDED
-
-
 async def nexus_calls(client: Client, name: str) -> None:
     """Calls operations with each plan at once. Each must end once, in its own way."""
 
@@ -174,13 +168,13 @@ async def nexus_calls(client: Client, name: str) -> None:
         check(await caller.result(), expected)
         check(len(await events(caller, *ENDS)), 1)
 
-        async def callbacks() -> list[bool]:
-            return [is_delivered(callback) for callback in (await handler.describe()).raw_description.callbacks]
+        async def callbacks() -> list[int]:
+            return [callback.state for callback in (await handler.describe()).raw_description.callbacks]
 
         if operation == "charge":
             started = await events(caller, "NEXUS_OPERATION_STARTED")
             check([link.workflow_event.workflow_id for event in started for link in event.links], [handler.id])
-            await until([True], callbacks)
+            await until([CallbackState.CALLBACK_STATE_SUCCEEDED], callbacks)
 
     await asyncio.gather(
         call("quote", "succeed", "quoted"),

@@ -101,16 +101,13 @@ async fn call(cluster: &mut Cluster, temporal: &Temporal) {
         ("charge", "succeed", "charged"),
     ];
     for (operation, plan, _) in calls {
-        // A callback that a new leader repeats can fail, so the last one comes after the kill.
-        if (operation, plan) == ("charge", "succeed") {
-            kill_leader(cluster).await;
-        }
         let id = format!("{operation}-{plan}");
         temporal.run(&format!(
             r#"workflow start --task-queue callers --task-timeout 2s --type Caller --workflow-id {id}
                --input {{"Operation":"{operation}","Plan":"{plan}","ID":"{id}-handler"}}"#
         ));
     }
+    kill_leader(cluster).await;
     for (operation, plan, result) in calls {
         let describe = format!("workflow describe --workflow-id {operation}-{plan}");
         temporal.comes_to_print(&describe, &["COMPLETED", result]);

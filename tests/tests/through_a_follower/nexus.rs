@@ -3,9 +3,9 @@
 use super::{PATIENCE, with_timeout};
 use steadfast_proto::temporal::command::v1::command::Attributes;
 use steadfast_proto::temporal::command::v1::{Command, ScheduleNexusOperationCommandAttributes};
-use steadfast_proto::temporal::common::v1::{WorkflowExecution, WorkflowType};
+use steadfast_proto::temporal::common::v1::{Callback, WorkflowExecution, WorkflowType, callback};
 use steadfast_proto::temporal::enums::v1::{
-    CommandType, PendingNexusOperationState, TaskQueueType,
+    CallbackState, CommandType, PendingNexusOperationState, TaskQueueType,
 };
 use steadfast_proto::temporal::nexus::v1::{
     self as nexus, endpoint_target, request, response, start_operation_response,
@@ -111,21 +111,32 @@ async fn succeed(mut client: Client, task: &Task) -> Result<(), Status> {
     client.respond_nexus_task_completed(answer).await.map(drop)
 }
 
-async fn pending(mut client: Client, name: &str) -> Result<Vec<PendingNexusOperationInfo>, Status> {
-    let request = wire::DescribeWorkflowExecutionRequest {
-        namespace: "default".to_owned(),
-        execution: Some(WorkflowExecution {
-            workflow_id: name.to_owned(),
-            run_id: String::new(),
-        }),
-    };
-    let described = client.describe_workflow_execution(request).await?;
-    Ok(described.into_inner().pending_nexus_operations)
+fn execution(name: &str) -> Option<WorkflowExecution> {
+    Some(WorkflowExecution {
+        workflow_id: name.to_owned(),
+        run_id: String::new(),
+    })
 }
 
-fn request_id(task: &Task) -> &str {
+async fn describe(
+    mut client: Client,
+    name: &str,
+) -> Result<wire::DescribeWorkflowExecutionResponse, Status> {
+    let request = wire::DescribeWorkflowExecutionRequest {
+        namespace: "default".to_owned(),
+        execution: execution(name),
+    };
+    let described = client.describe_workflow_execution(request).await?;
+    Ok(described.into_inner())
+}
+
+async fn pending(client: Client, name: &str) -> Result<Vec<PendingNexusOperationInfo>, Status> {
+    Ok(describe(client, name).await?.pending_nexus_operations)
+}
+
+fn start_of(task: &Task) -> &nexus::StartOperationRequest {
     match task.request.as_ref().and_then(|it| it.variant.as_ref()) {
-        Some(request::Variant::StartOperation(start)) => &start.request_id,
+        Some(request::Variant::StartOperation(start)) => start,
         other => panic!("no start: {other:?}"),
     }
 }
@@ -139,7 +150,7 @@ async fn the_next_leader_repeats_a_call_and_only_its_answer_counts() -> Result<(
     let first = poll(client.clone(), "shipping").await?;
     cluster.kill(leader)?;
     let second = poll(client.clone(), "shipping").await?;
-    assert_eq!(request_id(&first), request_id(&second));
+    assert_eq!(start_of(&first).request_id, start_of(&second).request_id);
     let late = succeed(client.clone(), &first).await;
     assert_eq!(late.map_err(|status| status.code()), Err(Code::NotFound));
     succeed(client.clone(), &second).await?;
@@ -204,5 +215,69 @@ async fn a_failing_endpoint_is_blocked_and_holds_up_no_other() -> Result<(), Err
     assert_eq!(pending(client.clone(), "working").await?, []);
     assert_eq!(pending(client.clone(), "unserved").await?[0].attempt, 0);
     succeed(client.clone(), &poll(client.clone(), "unserved").await?).await?;
+    Ok(())
+}
+
+/// Ends a workflow that has the callback of this task twice, and waits until both show this state.
+async fn call_back(mut client: Client, task: &Task, state: CallbackState) -> Result<(), Error> {
+    let start = start_of(task);
+    let callback = Callback {
+        variant: Some(callback::Variant::Nexus(callback::Nexus {
+            url: start.callback.clone(),
+            header: start.callback_header.clone(),
+        })),
+        links: Vec::new(),
+    };
+    let handler = wire::StartWorkflowExecutionRequest {
+        namespace: "default".to_owned(),
+        workflow_id: "handler".to_owned(),
+        workflow_type: Some(WorkflowType { name: "W".into() }),
+        task_queue: queue("handler"),
+        completion_callbacks: vec![callback; 2],
+        ..Default::default()
+    };
+    client.start_workflow_execution(handler).await?;
+    let terminate = wire::TerminateWorkflowExecutionRequest {
+        namespace: "default".to_owned(),
+        workflow_execution: execution("handler"),
+        ..Default::default()
+    };
+    client.terminate_workflow_execution(terminate).await?;
+    wait_for(PATIENCE, async || {
+        let shown = describe(client.clone(), "handler").await?.callbacks;
+        (shown.iter().filter(|it| it.state() == state).count() == 2)
+            .then_some(())
+            .ok_or_else(|| Error::TimedOut(format!("{shown:?}")))
+    })
+    .await
+}
+
+/// The second of two equal callbacks meets the same state as one that a new leader repeats.
+#[tokio::test]
+async fn a_repeated_callback_has_succeeded_and_a_late_one_has_failed() -> Result<(), Error> {
+    let cluster = Cluster::start(1).await?;
+    let mut client = cluster.service(1).await?;
+    for name in ["idle", "busy"] {
+        call(&cluster, 1, name).await?;
+        let task = poll(client.clone(), name).await?;
+        // Behind a running workflow task, the end of the operation is buffered.
+        if name == "busy" {
+            let signal = wire::SignalWorkflowExecutionRequest {
+                namespace: "default".to_owned(),
+                workflow_execution: execution(name),
+                signal_name: "wake".to_owned(),
+                ..Default::default()
+            };
+            client.signal_workflow_execution(signal).await?;
+            let take = wire::PollWorkflowTaskQueueRequest {
+                namespace: "default".to_owned(),
+                task_queue: queue(name),
+                ..Default::default()
+            };
+            client.poll_workflow_task_queue(with_timeout(take)).await?;
+        }
+        call_back(client.clone(), &task, CallbackState::Succeeded).await?;
+        call_back(client.clone(), &task, CallbackState::Failed).await?;
+    }
     Ok(())
 }

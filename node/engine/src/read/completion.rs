@@ -1,0 +1,89 @@
+//! Finds out whether a callback that meets no operation has ended that operation itself.
+
+use super::{history, nexus_execution, target};
+use crate::causes;
+use crate::event::Attributes;
+use crate::id::ExecutionKind;
+use crate::outgoing::CallbackToken;
+use crate::reply::Fault;
+use crate::tables::{KEY_BYTES_MAX, Record, Run, Tables, keys, wrong_record};
+use crate::time::Timestamp;
+use steadfast_proto::temporal::enums::v1::NexusOperationExecutionStatus as Status;
+use steadfast_proto::temporal::history::v1::HistoryEvent;
+
+/// Limits the transactions that are read at once. The end is nearly always in the newest ones.
+const PAGE_BATCHES: usize = 16;
+
+/// Returns whether the operation has got its handler's outcome at `since` or later. A time-out or
+/// the end of the caller does not count.
+pub fn has_arrived(
+    tables: &dyn Tables,
+    token: &CallbackToken,
+    since: Timestamp,
+) -> Result<bool, Fault> {
+    // The token comes from outside.
+    if token.run.id.len() > KEY_BYTES_MAX {
+        return Ok(false);
+    }
+    if token.run.kind != ExecutionKind::Workflow {
+        let outcomes = [Status::Completed, Status::Failed, Status::Canceled].map(i32::from);
+        let found = nexus_execution::find(tables, &token.run)?;
+        return Ok(found.is_some_and(|run| {
+            run.operation.request_id == token.request_id
+                && run.closed_at >= Some(since)
+                && outcomes.contains(&run.status)
+        }));
+    }
+    // A reset moves an operation to the current run.
+    let current = target::current_run(tables, token.run.namespace, &token.run.id)?;
+    let current = current.filter(|current| current.run != token.run);
+    for run in target::run(tables, &token.run)?.iter().chain(&current) {
+        if run_has_end(tables, run, &token.request_id, since)? {
+            return Ok(true);
+        }
+    }
+    Ok(false)
+}
+
+/// Reads the buffered events, and then the history back to `since`.
+fn run_has_end(
+    tables: &dyn Tables,
+    run: &Run,
+    request_id: &str,
+    since: Timestamp,
+) -> Result<bool, Fault> {
+    let is_recent =
+        |event: &HistoryEvent| event.event_time.as_ref().map(Timestamp::from_proto) >= Some(since);
+    let is_end = |event: &HistoryEvent| is_recent(event) && ended_by(event) == Some(request_id);
+    let prefix = keys::buffered_prefix(&run.run);
+    let count = usize::try_from(run.buffered_count).unwrap_or(usize::MAX);
+    for (_, record) in tables.scan(&prefix, &keys::prefix_end(&prefix), count, false)? {
+        let Record::BufferedEvent(buffered) = &*record else {
+            return Err(wrong_record(&record));
+        };
+        let event = causes::decode(buffered.event.clone());
+        if is_end(&event.map_err(|error| Fault::Decode(error.to_string()))?) {
+            return Ok(true);
+        }
+    }
+    let mut next = Some(run.next_event_id - 1);
+    while let Some(from) = next {
+        let page = history::backward(tables, run, from, PAGE_BATCHES)?;
+        let events = history::decode_events(page.events)?;
+        if events.iter().any(is_end) {
+            return Ok(true);
+        }
+        next = page.next.filter(|_| events.iter().any(is_recent));
+    }
+    Ok(false)
+}
+
+/// Returns the request id of the operation whose handler's outcome this event records.
+fn ended_by(event: &HistoryEvent) -> Option<&str> {
+    match event.attributes.as_ref()? {
+        Attributes::NexusOperationCompletedEventAttributes(end) => Some(&end.request_id),
+        Attributes::NexusOperationFailedEventAttributes(end) => Some(&end.request_id),
+        Attributes::NexusOperationCanceledEventAttributes(end) => Some(&end.request_id),
+        _ => None,
+    }
+}

@@ -34,6 +34,7 @@ newer("a standalone activity shows more fields", STANDALONE + r"\.info\.executio
 def links_to_callee(scene: Scene, found: Difference) -> bool:
     step, name = scene.caller(found), found.name
     kinds = "SIGNALED" if "signal" in found.kind else "STARTED|OPTIONS_UPDATED"
+    may_reject = bool(step["reject"]) or scene.theirs(found).is_paused
     values = dict(
         namespace="<ns>",
         workflow_id=name,
@@ -42,7 +43,7 @@ def links_to_callee(scene: Scene, found: Difference) -> bool:
         event_id="1",
         event_type=f"EVENT_TYPE_WORKFLOW_EXECUTION_({'UPDATE_ACCEPTED' if 'update' in step.op else kinds})",
         request_id=step["request"] or r"(n\d-)?step\d+",
-        reason="Update rejected|Query processed",
+        reason="Update rejected|Query processed" + "|Query rejected" * may_reject,
     )
     return bool(re.fullmatch(values.get(found.field, ""), found.right))
 
@@ -50,8 +51,9 @@ def links_to_callee(scene: Scene, found: Difference) -> bool:
 @newer("answers have the first run id", r"(start|signal|update|handle)\w*( error)?\S*\.first_execution_run_id = - / .*")
 def names_first_run(scene: Scene, found: Difference) -> bool:
     firsts = [run.info.first_run_id for run in scene.left.workflows[found.name].values()]
-    # A repeated request gets the run that it has started.
-    return scene.confirms(found, firsts if scene.caller(found)["request"] else firsts[-1:], found.field)
+    # A repeated request and a call that has waited can name an older chain.
+    is_newest = scene.caller(found) is scene.step and not scene.step["request"]
+    return scene.confirms(found, firsts[-1:] if is_newest else firsts, found.field)
 
 
 @newer("the event of a signal has its request id", r"WORKFLOW_EXECUTION_SIGNALED\.request_id = - / .*")

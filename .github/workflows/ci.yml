@@ -35,6 +35,9 @@ jobs:
       - name: Install the library for wrong clocks
         if: inputs.long-step
         run: sudo apt-get update -q && sudo apt-get install -yq libfaketime
+      - name: Install the fuzzer
+        if: inputs.long-step == 'fuzzing'
+        run: cargo install --locked cargo-fuzz
       # Faults of networks and disks need root.
       - name: Run .ci/run
         env:
@@ -42,7 +45,7 @@ jobs:
         run: |
           options=()
           if [ -n "$STEP" ]; then
-            options=(--long --only "official SDKs" --only "$STEP")
+            options=(--long --only "$STEP")
           fi
           sudo env "PATH=$PATH" "HOME=$HOME" .ci/run "${options[@]}"
       - uses: actions/upload-artifact@v5

@@ -15,11 +15,17 @@ jobs:
       fail-fast: false
       matrix:
         step:
+          - the engine alone
+          - the library alone
+          - more fixed seeds
+          - interface of the SDK
           - upgrade from each release
           - use from outside
           - packages
           - Raft pitfalls
           - planted bugs
+          - nightly lockstep
+          - fuzzing
           - nightly simulation 1
           - nightly simulation 2
           - nightly simulation 3

@@ -2,11 +2,7 @@
 //! polls only its sticky queue while the count in the answers of that queue is above zero. So a
 //! count of another queue would starve the normal queue.
 
-#![expect(clippy::unwrap_used, reason = "a test that fails panics")]
-
-#[path = "parts/options.rs"]
-mod options;
-
+use crate::parts::options;
 use options::options;
 use std::time::Duration;
 use steadfast::node::Node;

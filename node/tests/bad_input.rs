@@ -1,8 +1,6 @@
 //! Tests the start of a node with wrong input. Each case must end with an exit code and one line
 //! that tells the user what to do.
 
-#![expect(clippy::unwrap_used, reason = "a failing step of a test ends it")]
-
 use std::fs;
 use std::net::TcpListener;
 use std::path::{Path, PathBuf};

@@ -1,13 +1,8 @@
 //! Tests what all services on the port for clients have in common: compression, the age of
 //! connections, and the health that the node reports when it stops.
 
-#![expect(clippy::unwrap_used, reason = "a test that fails panics")]
-
-#[path = "parts/as_bytes.rs"]
-mod as_bytes;
-#[path = "parts/options.rs"]
-mod options;
-
+use crate::parts::as_bytes;
+use crate::parts::options;
 use as_bytes::AsBytes;
 use bytes::Bytes;
 use hyper_util::rt::{TokioExecutor, TokioIo};

@@ -1,7 +1,5 @@
 //! Tests `steadfast dev` with real processes, and kills some of them.
 
-#![expect(clippy::unwrap_used, reason = "a failing step of a test ends it")]
-
 use rustix::process::{Pid, kill_process, test_kill_process};
 use std::net::TcpListener;
 use std::path::{Path, PathBuf};

@@ -151,3 +151,14 @@ fn code(text: &str) -> String {
         text => format!("`{text}`"),
     }
 }
+
+/// No test can run this command, because it needs Docker.
+#[test]
+fn the_container_gets_valid_arguments() {
+    let mut lines = include_str!("../../docs/operate/deploy.md").lines();
+    let line = lines.find(|line| line.starts_with("    docker run"));
+    let words = line.unwrap().split(' ');
+    let arguments = words.skip_while(|word| *word != "steadfast");
+    let parsed = steadfast::cli::command().try_get_matches_from(arguments);
+    assert_eq!(parsed.unwrap().subcommand_name(), Some("server"));
+}

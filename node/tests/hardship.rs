@@ -1,12 +1,7 @@
 //! Tests whole nodes and the proxy with panics, full disks, bad links, few descriptors and pauses.
 
-#![expect(clippy::unwrap_used, reason = "a test that fails panics")]
-
-#[path = "hardship/in_memory.rs"]
 mod in_memory;
-#[path = "hardship/memory.rs"]
 mod memory;
-#[path = "hardship/processes.rs"]
 mod processes;
 
 use std::time::Duration;

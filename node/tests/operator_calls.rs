@@ -1,12 +1,8 @@
 //! Tests the calls that operators make with the command line.
 
-#![expect(clippy::unwrap_used, reason = "a failing step of a test ends it")]
-
-#[path = "parts/options.rs"]
-mod options;
-#[path = "parts/quarantine.rs"]
 mod quarantine;
 
+use crate::parts::options;
 use options::options;
 use std::time::Duration;
 use steadfast::node::Node;

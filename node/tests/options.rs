@@ -1,7 +1,5 @@
 //! Tests that flags override the environment, and the environment the file. A wrong option must give one line.
 
-#![expect(clippy::unwrap_used, reason = "a failing step of a test ends it")]
-
 use std::process::Output;
 use steadfast_test_nodes::without_settings;
 

@@ -1,9 +1,6 @@
 //! Gives each parser random changes of valid inputs. No input may cause a panic, and each target
 //! checks what it has read. `cargo xtask fuzz` runs the same targets under libFuzzer.
 
-#![cfg(test)]
-
-#[path = "parsers/nexus_rules.rs"]
 mod nexus_rules;
 #[path = "parsers/targets.rs"]
 pub mod targets;

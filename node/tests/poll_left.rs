@@ -1,13 +1,8 @@
 //! Tests a worker that disconnects after the claim of its task, but before the answer is complete.
 //! The task must go back to its queue, and the next poll must get the task unchanged.
 
-#![expect(clippy::unwrap_used, reason = "a test that fails panics")]
-
-#[path = "parts/as_bytes.rs"]
-mod as_bytes;
-#[path = "parts/options.rs"]
-mod options;
-
+use crate::parts::as_bytes;
+use crate::parts::options;
 use as_bytes::AsBytes;
 use bytes::Bytes;
 use options::options;

@@ -1,10 +1,6 @@
 //! Lists, counts, queries and batch jobs of a real node at their limits.
 
-#![expect(clippy::unwrap_used, reason = "a test that fails panics")]
-
-#[path = "parts/options.rs"]
-mod options;
-
+use crate::parts::options;
 use std::time::Duration;
 use steadfast::node::Node;
 use steadfast_proto::temporal::common::v1::{Memo, Payload};

@@ -1,10 +1,6 @@
 //! Schedules of a real node, over its gRPC port.
 
-#![expect(clippy::unwrap_used, reason = "a test that fails panics")]
-
-#[path = "parts/options.rs"]
-mod options;
-
+use crate::parts::options;
 use options::options;
 use std::path::Path;
 use std::sync::Arc;

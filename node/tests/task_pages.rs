@@ -1,11 +1,7 @@
 //! A worker reads a long history in pages while other things happen to the workflow. The pages must
 //! reach the started event of the worker's own task: official SDKs fail a task without it.
 
-#![expect(clippy::unwrap_used, reason = "a test that fails panics")]
-
-#[path = "parts/options.rs"]
-mod options;
-
+use crate::parts::options;
 use options::options;
 use prost::Message;
 use std::time::Duration;

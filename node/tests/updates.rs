@@ -1,11 +1,7 @@
 //! Updates on a real node of one member, over its gRPC port: accepted, rejected, still waiting over
 //! a restart, and aborted by the close of the workflow.
 
-#![expect(clippy::unwrap_used, reason = "a test that fails panics")]
-
-#[path = "parts/options.rs"]
-mod options;
-
+use crate::parts::options;
 use options::options;
 use prost::{Message as _, Name};
 use std::path::Path;

@@ -1,17 +1,11 @@
 //! Sends wrong requests to each served RPC. The error must say that the client is at fault, and the
 //! node must keep running.
 
-#![expect(clippy::unwrap_used, reason = "a test that fails panics")]
-
-#[path = "parts/as_bytes.rs"]
-mod as_bytes;
-#[path = "parts/options.rs"]
-mod options;
-#[path = "wire_borders/raw.rs"]
 mod raw;
-#[path = "wire_borders/requests.rs"]
 mod requests;
 
+use crate::parts::as_bytes;
+use crate::parts::options;
 use bytes::{BufMut, Bytes, BytesMut};
 use futures::StreamExt;
 use options::options;
@@ -110,7 +104,7 @@ fn is_our_fault(status: &Status) -> bool {
 /// Returns the served RPCs with their services, from rows like `start(StartRequest) ->
 /// StartResponse: Write, Writer = handler;`.
 fn served() -> Vec<(String, String)> {
-    let rows = include_str!("../src/api/service.rs").lines();
+    let rows = include_str!("../server/src/api/service.rs").lines();
     let rows = rows.take_while(|row| !row.contains("ADMIN ="));
     rows.filter(|row| !row.contains("!("))
         .filter_map(|row| {

@@ -1,10 +1,6 @@
 //! Tests which failed calls the client retries.
 
-#![expect(clippy::unwrap_used, reason = "a failing step of a test ends it")]
-
-#[path = "worker/served.rs"]
-mod served;
-
+use crate::served;
 use served::{AnswerFuture, Calls, answer_call, refuse_call};
 use std::collections::VecDeque;
 use std::sync::{Arc, Mutex};

@@ -1,8 +1,6 @@
 //! Tests the compiler's messages about mistakes. Each file of `compiler/` has one mistake. Its first lines
 //! are texts that the message must contain.
 
-#![expect(clippy::unwrap_used, reason = "a failing step of a test ends it")]
-
 use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::Command;

@@ -1,7 +1,5 @@
 //! Replays histories with patches that other SDKs or other versions of this one wrote.
 
-#![expect(clippy::unwrap_used, reason = "a failing step of a test ends it")]
-
 use steadfast_sdk::workflow::{deprecate_patch, patched, wait_condition};
 use steadfast_sdk::{History, Replayer, Result, workflow};
 

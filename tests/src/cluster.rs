@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::time::Duration;
-use steadfast::cli::http_get::get;
+use steadfast_net::http_get::get;
 use steadfast_proto::internal::admin::v1 as admin;
 use steadfast_proto::temporal::workflowservice::v1::workflow_service_client::WorkflowServiceClient;
 use steadfast_test_nodes::{Addresses, members, server};

@@ -1,8 +1,6 @@
 //! Backs up a cluster under load, and restores a new cluster from the backup.
 
-#[path = "backup/survivor.rs"]
 mod survivor;
-#[path = "backup/update.rs"]
 mod update;
 
 use prost::bytes::Bytes;

@@ -7,7 +7,6 @@ use std::fmt::Debug;
 use std::fs::Metadata;
 use std::ops::RangeBounds;
 use std::time::Duration;
-use steadfast::sizes::Sizes;
 use steadfast_sdk::Client as SdkClient;
 use steadfast_sdk::client::batch::{BatchJobOptions, BatchOperation, BatchTarget};
 use steadfast_tests::Error;
@@ -82,6 +81,6 @@ async fn the_state_takes_little_more_space_than_a_new_one_after_a_large_deletion
     let ended = job.await.unwrap().wait_for_end().await.unwrap();
     assert_eq!(ended.completed_count(), i64::from(DELETED));
     // No merge begins for a smaller gain.
-    let left = Sizes::default().merge_min_bytes;
+    let left = steadfast_storage::state::StateOptions::new(|_| None).merge_min_bytes;
     wait_for_size(&cluster, ..=2 * state_bytes(&fresh, 1) + left).await;
 }

@@ -13,7 +13,6 @@ use steadfast_tests::client::Client;
 use steadfast_tests::cluster::Cluster;
 use steadfast_tests::everything::{Everything, TEAM_OPTIONS, print_line};
 use steadfast_tests::{Error, sdk};
-use tokio::sync::Mutex;
 
 /// How a kind of program is played.
 struct Plan {
@@ -41,8 +40,6 @@ const TEAMS: Plan = Plan {
 const DOWN: Duration = Duration::from_secs(1);
 /// Limit of events that a failed test shows of one run.
 const SHOWN_EVENTS: usize = 60;
-/// A small machine cannot run two clusters and two SDKs at once.
-static ONE_AT_A_TIME: Mutex<()> = Mutex::const_new(());
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn the_go_sdk_uses_everything_while_leaders_die() -> Result<(), Error> {
@@ -67,7 +64,6 @@ async fn the_python_sdk_rolls_out_calls_and_pauses_while_leaders_die() -> Result
 }
 
 async fn play(mut command: Command, plan: &Plan) -> Result<(), Error> {
-    let _alone = ONE_AT_A_TIME.lock().await;
     let mut cluster = Cluster::start_with(3, plan.options).await?;
     let program = Everything::start(&cluster, &mut command).await?;
     let kills = kill_leaders(&mut cluster, plan).await?;

@@ -5,31 +5,18 @@
 //! (`request`), and uses the objects afterwards (`aftermath`). The request has usual values (`usual`)
 //! in all fields but one or two (`site`), which get edge values (`edge`).
 
-#![expect(clippy::unwrap_used, reason = "a failing step of a test ends it")]
-
-#[path = "generated_requests/aftermath.rs"]
 mod aftermath;
-#[path = "../../node/tests/parts/as_bytes.rs"]
-mod as_bytes;
-#[path = "generated_requests/case.rs"]
 mod case;
-#[path = "generated_requests/edge.rs"]
 mod edge;
-#[path = "generated_requests/long_lists.rs"]
 mod long_lists;
-#[path = "generated_requests/nodes.rs"]
 mod nodes;
-#[path = "generated_requests/request.rs"]
 mod request;
-#[path = "generated_requests/rpc.rs"]
 mod rpc;
-#[path = "generated_requests/scene.rs"]
 mod scene;
-#[path = "generated_requests/site.rs"]
 mod site;
-#[path = "generated_requests/usual.rs"]
 mod usual;
 
+use crate::as_bytes;
 use case::{Case, Tally};
 use futures::StreamExt;
 use nodes::Nodes;
@@ -87,7 +74,6 @@ fn cases(seed: u64) -> Vec<Case> {
     cases
 }
 
-#[expect(clippy::print_stdout, reason = "shows how far the requests came")]
 async fn run(seed: u64, engine_version: Option<u32>) {
     let mut nodes = Nodes::start(setting("REQUESTS_NODES", 3), engine_version).await;
     let callers = nodes.callers().await;

@@ -148,17 +148,12 @@ async fn wait_for_acknowledged(seen: &Seen, more: usize) {
     panic!("no progress: {seen:?}");
 }
 
-/// Runs one test at a time: with six nodes on two cores an election takes longer than a forwarded
-/// call waits for a leader.
-static ONE_AT_A_TIME: tokio::sync::Mutex<()> = tokio::sync::Mutex::const_new(());
-
 /// Limits the kills until one of them meets a call.
 const KILLS_MAX: usize = 5;
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_call_in_flight_when_the_leader_dies_ends_and_its_retry_has_one_effect()
 -> Result<(), Error> {
-    let _alone = ONE_AT_A_TIME.lock().await;
     for _ in 0..KILLS_MAX {
         if kill_the_leader_under_load().await? {
             return Ok(());
@@ -233,7 +228,6 @@ async fn kill_the_leader_under_load() -> Result<bool, Error> {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_planned_stop_of_the_leader_costs_nobody_an_error() -> Result<(), Error> {
-    let _alone = ONE_AT_A_TIME.lock().await;
     let mut cluster = Cluster::start(3).await?;
     let leader = cluster.leader().await?;
     let others: Vec<String> = cluster
@@ -330,7 +324,6 @@ fn files_of_marks(cluster: &Cluster) -> Result<(BTreeSet<String>, Vec<u8>), Erro
 /// a mark, each start replays the whole log.
 #[tokio::test]
 async fn a_node_that_is_killed_again_and_again_takes_marks() -> Result<(), Error> {
-    let _alone = ONE_AT_A_TIME.lock().await;
     let mut cluster = Cluster::start(1).await?;
     let address = cluster.addresses(1).grpc.clone();
     for round in 0..3 {

@@ -1,17 +1,10 @@
 //! Runs the commands that the manual prints, and checks what it promises. `plan.rs` says where each
 //! command runs, or why it cannot.
 
-#![expect(clippy::unwrap_used, reason = "a failing step of a test ends it")]
-
-#[path = "manual/guarantees.rs"]
 mod guarantees;
-#[path = "manual/operator.rs"]
 mod operator;
-#[path = "manual/pages.rs"]
 mod pages;
-#[path = "manual/plan.rs"]
 mod plan;
-#[path = "manual/terminal.rs"]
 mod terminal;
 
 use plan::{Scene, commands};
@@ -49,12 +42,13 @@ fn run_as_shown(terminal: &Terminal, scene: Scene, page: &str) {
 }
 
 #[test]
-fn the_python_workflow_of_the_readme_prints_its_result() {
+fn the_first_workflow_prints_its_result() {
+    let page = "docs/start/first-workflow.md";
     let mut terminal = Terminal::open();
     terminal.link("venv", &sdk::folder().unwrap().join("python"));
     let _dev = terminal.develop("steadfast dev");
-    terminal.save("greet.py", &pages::block("README.md", "python"));
-    run_as_shown(&terminal, Scene::Python, "README.md");
+    terminal.save("greet.py", &pages::block(page, "python"));
+    run_as_shown(&terminal, Scene::Python, page);
 }
 
 #[test]
@@ -79,38 +73,24 @@ fn the_help_lists_global_options_after_those_of_the_command() {
     }
 }
 
-/// `cargo xtask` checks its own commands, in `document.rs`.
+/// `cargo xtask` checks its own commands, in `document.rs`. `node/tests/documents.rs` checks that
+/// of the container.
 #[test]
 fn commands_that_cannot_run_here_have_valid_arguments() {
     let terminal = Terminal::open();
-    let sources = pages::files("rs");
-    let parses = |arguments: &[&str]| {
-        steadfast::cli::command().try_get_matches_from([&["steadfast"], arguments].concat())
-    };
     for command in commands(Scene::NotRun) {
         let words: Vec<&str> = command.split(' ').collect();
         match &words[..] {
-            ["cargo", "run", "--", rest @ ..] => drop(parses(rest).expect(&command)),
             ["cargo", "run", "-p", _, "--bin", name, rest @ ..] => {
                 terminal.link(name, &built(name).unwrap());
                 let arguments = rest.get(1..).unwrap_or_default().join(" ");
                 terminal.run(&format!("./{name} {arguments} --help"));
-            }
-            ["docker", "run", rest @ ..] => {
-                if let Some(image) = rest.iter().position(|word| *word == "steadfast") {
-                    parses(&rest[image + 1..]).expect(&command);
-                }
             }
             ["temporal", ..] if terminal.has_temporal() => {
                 let help = terminal.run(&format!("{command} --help"));
                 assert!(help.contains(&format!("{command} [flags]")), "{help}");
             }
             _ => {}
-        }
-        for pair in words.windows(2).filter(|pair| pair[0] == "--test") {
-            let files = [".rs", "/main.rs"].map(|end| format!("tests/{}{end}", pair[1]));
-            let exists = |file| sources.iter().any(|source| source.ends_with(file));
-            assert!(files.iter().any(exists), "{command}: no such test");
         }
     }
 }

@@ -1,8 +1,6 @@
 //! Adds and removes members and transfers the leadership under load, with an operator's commands.
 
-#[path = "membership/majority.rs"]
 mod majority;
-#[path = "membership/mistakes.rs"]
 mod mistakes;
 
 use serde_json::Value;

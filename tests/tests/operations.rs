@@ -1,17 +1,10 @@
 //! What operators do with a running cluster: configure it by a file, limit rates, restart and move
 //! nodes, keep a series of backups, and look at members and task queues.
 
-#![expect(clippy::unwrap_used, reason = "a failing step of a test ends it")]
-
-#[path = "operations/callbacks.rs"]
 mod callbacks;
-#[path = "operations/config_file.rs"]
 mod config_file;
-#[path = "operations/deployments.rs"]
 mod deployments;
-#[path = "operations/overview.rs"]
 mod overview;
-#[path = "operations/task_queues.rs"]
 mod task_queues;
 
 use std::os::unix::fs::MetadataExt;

@@ -1,8 +1,6 @@
 //! Opens data directories that a request has made unusable for the release 009cb33.
 //! `tests/sdk/python/poison.py` has recorded them.
 
-#![expect(clippy::unwrap_used, reason = "a failing step of a test ends it")]
-
 use std::time::Duration;
 use steadfast_proto::internal::admin::v1::{DigestRequest, TakeMarkRequest};
 use steadfast_proto::temporal::enums::v1::EventType;

@@ -6,19 +6,11 @@
 //! and cancelled, and what must have happened before each step. Each SDK plays them with its own
 //! client in its own namespace, so that all ids and names are the same.
 
-#![expect(clippy::unwrap_used, reason = "a failing step of a test ends it")]
-
-#[path = "portable_histories/activities.rs"]
 mod activities;
-#[path = "portable_histories/messages.rs"]
 mod messages;
-#[path = "portable_histories/normal.rs"]
 mod normal;
-#[path = "portable_histories/player.rs"]
 mod player;
-#[path = "portable_histories/suite.rs"]
 mod suite;
-#[path = "portable_histories/workflows.rs"]
 mod workflows;
 
 use normal::{Normaliser, differences};
@@ -33,7 +25,6 @@ use steadfast_sdk::{Client, History, RawPayload, ReplayError, Replayer};
 use steadfast_tests::cluster::Cluster;
 use steadfast_tests::program::Program;
 use steadfast_tests::sdk;
-use tokio::sync::OnceCell;
 
 /// The SDKs. Their namespaces have the same names.
 const SDKS: [&str; 3] = ["rust", "python", "typescript"];
@@ -86,8 +77,8 @@ struct Recorded {
     history: History,
 }
 
-/// All histories by program, SDK and run. The programs are played once for all tests.
-static PLAYED: OnceCell<Vec<Vec<Vec<Recorded>>>> = OnceCell::const_new();
+/// All histories by program, SDK and run.
+type Played = [Vec<Vec<Recorded>>];
 
 fn script_path() -> String {
     concat!(env!("CARGO_MANIFEST_DIR"), "/sdk/portable.json").to_string()
@@ -194,9 +185,19 @@ fn following_run(history: &History) -> Option<String> {
     }
 }
 
+/// One test, because the programs take long to play.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn all_sdks_write_the_same_histories() {
-    let played = PLAYED.get_or_init(play).await;
+async fn the_histories_of_all_sdks_are_portable() {
+    let played = &play().await;
+    all_sdks_write_the_same_histories(played);
+    every_event_is_met(played);
+    the_recorded_suites_normalisation_finds_no_difference(played).await;
+    this_sdk_replays_what_the_others_wrote(played).await;
+    a_change_that_a_history_of_another_sdk_does_not_survive_is_found(played).await;
+    the_others_replay_what_this_sdk_wrote(played).await;
+}
+
+fn all_sdks_write_the_same_histories(played: &Played) {
     assert!(played.len() >= 12);
     let mut used = BTreeSet::new();
     let mut found = Vec::new();
@@ -235,9 +236,8 @@ fn compare_histories(all: &[Vec<Recorded>], used: &mut BTreeSet<&'static str>) -
 }
 
 /// Checks that every possible event occurs in one of these programs or in another test.
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn every_event_is_met() {
-    let played = PLAYED.get_or_init(play).await.iter().flatten().flatten();
+fn every_event_is_met(played: &Played) {
+    let played = played.iter().flatten().flatten();
     let mut met: BTreeSet<_> = played
         .flat_map(|one| one.history.events.iter().map(HistoryEvent::event_type))
         .collect();
@@ -247,16 +247,14 @@ async fn every_event_is_met() {
     assert_eq!(unmet, NOT_SUPPORTED);
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn the_recorded_suites_normalisation_finds_no_difference() {
-    let found = suite::differences(PLAYED.get_or_init(play).await).await;
+async fn the_recorded_suites_normalisation_finds_no_difference(played: &Played) {
+    let found = suite::differences(played).await;
     assert!(found.is_empty(), "{}", found.join("\n"));
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn this_sdk_replays_what_the_others_wrote() {
+async fn this_sdk_replays_what_the_others_wrote(played: &Played) {
     let mut found = Vec::new();
-    for all in PLAYED.get_or_init(play).await {
+    for all in played {
         for (name, recorded) in SDKS.iter().zip(all) {
             for one in recorded {
                 if let Err(error) = player::replayer().replay(&one.history).await {
@@ -268,9 +266,7 @@ async fn this_sdk_replays_what_the_others_wrote() {
     assert!(found.is_empty(), "{}", found.join("\n"));
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_change_that_a_history_of_another_sdk_does_not_survive_is_found() {
-    let played = PLAYED.get_or_init(play).await;
+async fn a_change_that_a_history_of_another_sdk_does_not_survive_is_found(played: &Played) {
     for recorded in &played[0] {
         let changed = Replayer::new().workflow::<workflows::Changed>();
         let told = changed.replay(&recorded[0].history).await.unwrap_err();
@@ -283,11 +279,10 @@ async fn a_change_that_a_history_of_another_sdk_does_not_survive_is_found() {
     }
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn the_others_replay_what_this_sdk_wrote() {
+async fn the_others_replay_what_this_sdk_wrote(played: &Played) {
     let folder = tempfile::tempdir().unwrap();
     let mut count = 0;
-    for all in PLAYED.get_or_init(play).await {
+    for all in played {
         for one in &all[0] {
             let path = folder.path().join(format!("{}.binpb", one.name));
             std::fs::write(path, one.history.to_protobuf()).unwrap();

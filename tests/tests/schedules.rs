@@ -1,8 +1,6 @@
 //! Tests the schedules of the SDK's client on Steadfast, or on the Temporal server at
 //! `XTASK_REAL_SERVER`, which `cargo xtask temporal` starts.
 
-#![expect(clippy::unwrap_used, reason = "a failing step of a test ends it")]
-
 use futures::TryStreamExt;
 use std::time::{Duration, SystemTime};
 use steadfast_sdk::client::schedule::{

@@ -1,11 +1,7 @@
 //! Tests the SDK's client on a real node. The tests drive the workflows by hand, so that only the
 //! client is tested.
 
-#![expect(clippy::unwrap_used, reason = "a failing step of a test ends it")]
-
-#[path = "sdk_client/promises.rs"]
 mod promises;
-#[path = "sdk_client/worker.rs"]
 mod worker;
 
 use steadfast_tests::cluster::Cluster;

@@ -1,9 +1,6 @@
 //! Faults in a user's code, in its input, and between a worker and its servers. On three nodes
 //! nothing may be lost, and the history must name the fault.
 
-#![expect(clippy::unwrap_used, reason = "a failing step of a test ends it")]
-
-#[path = "sdk_faults/code.rs"]
 mod code;
 
 use code::{

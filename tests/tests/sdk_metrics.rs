@@ -1,8 +1,6 @@
 //! The metrics of the SDK's worker and client. They are Temporal's SDK metrics, for programs that
 //! install a recorder.
 
-#![expect(clippy::unwrap_used, reason = "a failing step of a test ends it")]
-
 use metrics_exporter_prometheus::PrometheusBuilder;
 use std::time::Duration;
 use steadfast_sdk::workflow;

@@ -1,17 +1,10 @@
 //! Tests the SDK's worker on real nodes. Typed workflows and activities are run, replayed and
 //! cancelled, even if the leader and the worker are lost in between.
 
-#![expect(clippy::unwrap_used, reason = "a failing step of a test ends it")]
-
-#[path = "sdk_worker/nexus.rs"]
 mod nexus;
-#[path = "sdk_worker/order.rs"]
 mod order;
-#[path = "sdk_worker/server.rs"]
 mod server;
-#[path = "sdk_worker/service.rs"]
 mod service;
-#[path = "sdk_worker/versions.rs"]
 mod versions;
 
 use order::{Changed, GREET, Greeting, Holiday, Order, Payments, Stuck, Waits, greet};

@@ -1,8 +1,6 @@
 //! `steadfast server start-dev` and time skipping, as the test environments of the official SDKs and
 //! people use them.
 
-#![expect(clippy::unwrap_used, reason = "a failing step of a test ends it")]
-
 use std::path::Path;
 use std::process::Command;
 use std::time::{Duration, Instant};

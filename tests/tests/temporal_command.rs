@@ -1,9 +1,6 @@
 //! Runs Temporal's own command line on a cluster: each sub-command for schedules, batch jobs, task
 //! queues, workers, namespaces, search attributes, worker deployments, Nexus endpoints and pauses.
 
-#![expect(clippy::unwrap_used, reason = "a failing step of a test ends it")]
-
-#[path = "temporal_command/teams.rs"]
 mod teams;
 
 use std::path::PathBuf;

@@ -1,6 +1,5 @@
 //! The answers of a node that does not lead, or that cannot serve.
 
-#[path = "through_a_follower/nexus.rs"]
 mod nexus;
 
 use std::time::Duration;

@@ -14,7 +14,6 @@ use steadfast_tests::command::steadfast;
 use steadfast_tests::everything::{Everything, print_line};
 use steadfast_tests::front_door::FrontDoor;
 use steadfast_tests::{Error, sdk};
-use tokio::sync::Mutex;
 use tokio::task::JoinSet;
 use tokio::time::sleep;
 use tonic::{Request, Status};
@@ -27,8 +26,6 @@ const DEADLINE: Duration = Duration::from_secs(15);
 const QUEUE: &str = "orders";
 /// Number of users of each kind at each address.
 const USERS: usize = 3;
-/// A small machine cannot run two clusters at once.
-static ONE_AT_A_TIME: Mutex<()> = Mutex::const_new(());
 
 /// The results of all users.
 #[derive(Debug, Default)]
@@ -203,7 +200,6 @@ async fn transfer(cluster: &Cluster, between: Duration) -> Result<usize, Error> 
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn ten_planned_transfers_cost_no_user_an_error_even_without_retries() -> Result<(), Error> {
-    let _alone = ONE_AT_A_TIME.lock().await;
     let cluster = Cluster::start(3).await?;
     let door = FrontDoor::open(&cluster).await?;
     let seen = Arc::new(Seen::default());
@@ -243,7 +239,6 @@ async fn ten_planned_transfers_cost_no_user_an_error_even_without_retries() -> R
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn the_go_sdk_uses_everything_over_ten_planned_transfers_without_an_error()
 -> Result<(), Error> {
-    let _alone = ONE_AT_A_TIME.lock().await;
     let cluster = Cluster::start(3).await?;
     let program = Everything::start(&cluster, &mut sdk::go("everything")?).await?;
     let others = transfer(&cluster, 2 * BETWEEN).await?;

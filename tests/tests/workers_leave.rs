@@ -1,6 +1,5 @@
 //! A worker or a node disappears while tasks are on their way. No task may wait for its time-out.
 
-#[path = "workers_leave/sticky.rs"]
 mod sticky;
 
 use std::time::Duration;

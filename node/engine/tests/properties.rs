@@ -1,7 +1,5 @@
 //! Properties of arithmetic and keys.
 
-#![cfg(test)]
-
 use proptest::prelude::*;
 use steadfast_engine::deployment::VersionId;
 use steadfast_engine::id::{NamespaceNumber, QueueKey, TaskKind};

@@ -1,5 +1,5 @@
 //! Interaction scripts. Each `scripts/*.txt` has the input of the engine, then `----`, then the
-//! expected output. `UPDATE=1 cargo test -p steadfast-engine --test scripts` writes the second part
+//! expected output. `UPDATE=1 cargo xtask t scripts::` writes the second part
 //! again. Read the difference before you commit it.
 //!
 //! A line is a verb with words and `key=value` pairs. Indented lines below `complete_workflow` are
@@ -7,23 +7,11 @@
 //! the state's invariants and of the work that a new leader would resume. In the end, the scripts
 //! must have used each row of each transition table, from each state that the row names.
 
-#![cfg(test)]
-
+use crate::verbs;
 use std::collections::BTreeSet;
 use std::fmt::Write;
 use std::path::{Path, PathBuf};
 use steadfast_engine::transition::TABLES;
-
-#[expect(dead_code, reason = "only long histories count what they cost")]
-#[path = "workflows/cost.rs"]
-mod cost;
-#[path = "workflows/memory.rs"]
-mod memory;
-#[path = "verbs/verbs.rs"]
-mod verbs;
-#[expect(dead_code, reason = "only long histories need a world without checks")]
-#[path = "workflows/world.rs"]
-mod world;
 
 const SEPARATOR: &str = "----";
 

@@ -1,7 +1,7 @@
 //! Starts the tasks and threads of a node, and holds the reason why the node must end.
 //!
 //! A node that has lost a task may look healthy and do nothing. So the panic of any task ends the
-//! node, and the other nodes take over. `tests/tests/tidy.rs` refuses tasks that start elsewhere.
+//! node, and the other nodes take over. `cargo xtask tidy` refuses tasks that start elsewhere.
 
 use futures::FutureExt;
 use std::any::Any;

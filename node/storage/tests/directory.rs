@@ -1,7 +1,5 @@
 //! Tests that a data directory belongs to a single node and a single process.
 
-#![expect(clippy::unwrap_used, reason = "a failing step of a test ends it")]
-
 use std::collections::BTreeMap;
 use std::path::Path;
 use std::sync::Arc;

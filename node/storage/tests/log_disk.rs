@@ -1,11 +1,6 @@
 //! Tests that the simulated disk loses only unsynced data, and otherwise behaves like the real
 //! disk.
 
-#![expect(
-    clippy::unwrap_used,
-    reason = "a test stops at what it does not expect"
-)]
-
 use std::path::Path;
 use std::sync::{Arc, Mutex};
 use steadfast_storage::disk::{CrashLoss, Disk, RealDisk, SimulatedDisk};

@@ -1,10 +1,5 @@
 //! Tests the log on the real file system, with a writing process that is killed repeatedly.
 
-#![expect(
-    clippy::unwrap_used,
-    reason = "a test stops at what it does not expect"
-)]
-
 use bytes::Bytes;
 use std::io::{BufRead, BufReader, Write};
 use std::path::Path;
@@ -87,7 +82,11 @@ fn child_writes_until_it_is_killed() {
 /// process reported as durable.
 fn live(dir: &Path, lifetime: Duration) -> (u64, u64) {
     let mut child = Command::new(std::env::current_exe().unwrap())
-        .args(["--exact", "child_writes_until_it_is_killed", "--nocapture"])
+        .args([
+            "--exact",
+            "log_kill::child_writes_until_it_is_killed",
+            "--nocapture",
+        ])
         .env(CHILD, dir)
         .stdout(Stdio::piped())
         .stderr(Stdio::null())

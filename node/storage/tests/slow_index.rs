@@ -1,8 +1,6 @@
 //! Writes to the index on a disk that is slow half of the time. sled deadlocks there if its writes
 //! pile up. It does not use our `Disk`, so a preloaded library slows its system call down.
 
-#![expect(clippy::unwrap_used, reason = "a failing step of a test ends it")]
-
 use std::path::Path;
 use std::process::Command;
 use std::sync::mpsc;
@@ -73,6 +71,7 @@ fn a_slow_disk_does_not_deadlock_the_index() {
         .status();
     assert!(compiled.unwrap().success());
     let child = Command::new(std::env::current_exe().unwrap())
+        .args(["--exact", std::thread::current().name().unwrap()])
         .env("LD_PRELOAD", dir.path().join("slow.so"))
         .env(CHILD, dir.path().join("index"))
         .output()

@@ -1,10 +1,5 @@
 //! Tests the state on the real file system and sled, with a process that is killed repeatedly.
 
-#![expect(
-    clippy::unwrap_used,
-    reason = "a test that fails may say so by a panic"
-)]
-
 use bytes::Bytes;
 use std::collections::BTreeMap;
 use std::io::{BufRead, BufReader, Write};
@@ -121,7 +116,11 @@ fn child_keeps_until_it_is_killed() {
 /// durable.
 fn live(dir: &Path, lifetime: Duration) -> u64 {
     let mut child = Command::new(std::env::current_exe().unwrap())
-        .args(["--exact", "child_keeps_until_it_is_killed", "--nocapture"])
+        .args([
+            "--exact",
+            "state_kill::child_keeps_until_it_is_killed",
+            "--nocapture",
+        ])
         .env(CHILD, dir)
         .stdout(Stdio::piped())
         .stderr(Stdio::null())

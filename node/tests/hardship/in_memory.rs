@@ -1,6 +1,6 @@
 //! Nodes on simulated disks and links, in paused time.
 
-use crate::{PATIENCE, eventually, start_request};
+use crate::hardship::{PATIENCE, eventually, start_request};
 use bytes::Bytes;
 use futures::future::BoxFuture;
 use parking_lot::Mutex;

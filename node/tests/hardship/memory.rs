@@ -1,6 +1,6 @@
 //! A real node with the smallest memory budget, and many times that in calls at once.
 
-use crate::{eventually, start_request};
+use crate::hardship::{eventually, start_request};
 use futures::future::join_all;
 use std::time::Duration;
 use steadfast::sizes::MEMORY_MIB_MIN;

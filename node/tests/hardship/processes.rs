@@ -1,6 +1,6 @@
 //! Real processes with few descriptors, and with pauses.
 
-use crate::{PATIENCE, eventually, start_request};
+use crate::hardship::{PATIENCE, eventually, start_request};
 use rustix::process::{Pid, Resource, Rlimit, prlimit};
 use std::path::Path;
 use std::process::Command;

@@ -1,6 +1,6 @@
 //! Tests of the messages about workflow code that cannot work: they name the mistake and its line.
 
-use crate::played::{ScriptedRun, types};
+use crate::runs::played::{ScriptedRun, types};
 use std::io::Write;
 use std::process::Command;
 use std::sync::{Arc, Mutex};
@@ -109,7 +109,10 @@ fn logs_name_the_run_and_are_written_once() {
     if std::env::var_os(ALONE).is_none() {
         let program = std::env::current_exe().expect("this program");
         let output = Command::new(program)
-            .args(["--exact", "advice::logs_name_the_run_and_are_written_once"])
+            .args([
+                "--exact",
+                "runs::advice::logs_name_the_run_and_are_written_once",
+            ])
             .env(ALONE, "1")
             .output()
             .expect("this program runs");
@@ -170,7 +173,7 @@ fn any_error_becomes_a_failure_with_the_line_of_the_question_mark() {
     }
 }
 
-/// The way out that docs/compatibility.md names.
+/// The way out that docs/operate/upgrade.md names.
 #[test]
 fn from_any_converts_an_error_that_is_not_send() {
     #[derive(Debug, thiserror::Error)]

@@ -1,6 +1,6 @@
 //! Tests of the contents of commands.
 
-use crate::played::{ScriptedRun, types};
+use crate::runs::played::{ScriptedRun, types};
 use steadfast_proto::temporal::command::v1::command::Attributes as Given;
 use steadfast_proto::temporal::common::v1::WorkflowExecution;
 use steadfast_proto::temporal::enums::v1::{CommandType, EventType};

@@ -1,7 +1,7 @@
 //! Tests of operations that end in the same task in which they are cancelled. The server knows that they have
 //! ended, and refuses a command to cancel them.
 
-use crate::played::{ScriptedRun, encode_payloads, types};
+use crate::runs::played::{ScriptedRun, encode_payloads, types};
 use std::time::Duration;
 use steadfast_proto::temporal::enums::v1::{CommandType, EventType};
 use steadfast_proto::temporal::history::v1::history_event::Attributes as Event;

@@ -1,6 +1,6 @@
 //! Tests of interceptors around workflow code: their order, and their replay.
 
-use crate::played::{ScriptedRun, types, update_message_ids};
+use crate::runs::played::{ScriptedRun, types, update_message_ids};
 use futures::future::LocalBoxFuture;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;

@@ -1,6 +1,6 @@
 //! Tests of code that must not change the workflow: queries and validators.
 
-use crate::played::{ScriptedRun, update_message_ids};
+use crate::runs::played::{ScriptedRun, update_message_ids};
 use futures::FutureExt as _;
 use std::time::Duration;
 use steadfast_proto::temporal::command::v1::command::Attributes as Given;

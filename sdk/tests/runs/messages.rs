@@ -1,6 +1,6 @@
 //! Tests of signals and updates that come at unusual times or are invalid.
 
-use crate::played::{ScriptedRun, encode_payloads, request, types, update_message_ids};
+use crate::runs::played::{ScriptedRun, encode_payloads, request, types, update_message_ids};
 use prost::Message as _;
 use std::time::Duration;
 use steadfast_proto::temporal::command::v1::command::Attributes;

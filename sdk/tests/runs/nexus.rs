@@ -1,6 +1,6 @@
 //! Tests of Nexus operations whose events race with their cancellation, and of events that code never sees.
 
-use crate::played::{ScriptedRun, encode_payloads, types};
+use crate::runs::played::{ScriptedRun, encode_payloads, types};
 use steadfast_proto::temporal::enums::v1::{CommandType, EventType};
 use steadfast_proto::temporal::history::v1::history_event::Attributes as Event;
 use steadfast_proto::temporal::history::v1::{self as history, HistoryEvent};

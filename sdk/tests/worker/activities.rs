@@ -1,6 +1,6 @@
 //! Tests of activities when the server is busy or does not answer, and when they are cancelled.
 
-use crate::server::{Answer, Answers, Fault, RunningWorker, ScriptedServer, run};
+use crate::worker::server::{Answer, Answers, Fault, RunningWorker, ScriptedServer, run};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 use steadfast_proto::temporal::common::v1::ActivityType;

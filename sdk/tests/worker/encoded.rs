@@ -1,7 +1,7 @@
 //! Tests that the payload codec encodes the failure of a query, whatever failed.
 
-use crate::history::Events;
-use crate::server::{ScriptedServer, run_with};
+use crate::worker::history::Events;
+use crate::worker::server::{ScriptedServer, run_with};
 use futures::future::{BoxFuture, FutureExt, ready};
 use std::time::Duration;
 use steadfast_proto::temporal::enums::v1::QueryResultType;

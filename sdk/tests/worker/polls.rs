@@ -1,6 +1,6 @@
 //! Tests which queues a worker polls when it has few slots.
 
-use crate::server::{LIMIT, ScriptedServer, run};
+use crate::worker::server::{LIMIT, ScriptedServer, run};
 use steadfast_proto::temporal::enums::v1::TaskQueueKind;
 use steadfast_sdk::{Result, WorkerOptions, workflow};
 use tokio::time::timeout;

@@ -1,7 +1,7 @@
 //! Tests of concurrent workflow tasks and queries of one run, and of local activities that outlast a task.
 
-use crate::history::Events;
-use crate::server::{Answer, Answers, Fault, LIMIT, RunningWorker, ScriptedServer, run};
+use crate::worker::history::Events;
+use crate::worker::server::{Answer, Answers, Fault, LIMIT, RunningWorker, ScriptedServer, run};
 use std::io::Write;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex};

@@ -1,6 +1,6 @@
 //! A server that hands out the tasks of a test, and records the answers of a worker.
 
-use crate::served::{AnswerFuture, Calls, answer_call, refuse_call};
+use crate::worker::served::{AnswerFuture, Calls, answer_call, refuse_call};
 use std::collections::{BTreeMap, VecDeque};
 use std::future::pending;
 use std::sync::{Arc, Mutex};
@@ -100,7 +100,7 @@ impl ScriptedServer {
             changed: Arc::default(),
             answers,
         };
-        let address = crate::served::serve(server.clone()).await;
+        let address = crate::worker::served::serve(server.clone()).await;
         (server, Answers(received), address)
     }
 

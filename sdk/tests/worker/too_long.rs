@@ -1,7 +1,7 @@
 //! Tests of answers that exceed 4 MiB, the limit of all servers.
 
-use crate::history::Events;
-use crate::server::{Answer, Answers, RunningWorker, ScriptedServer, run};
+use crate::worker::history::Events;
+use crate::worker::server::{Answer, Answers, RunningWorker, ScriptedServer, run};
 use std::time::Duration;
 use steadfast_proto::temporal::common::v1::ActivityType;
 use steadfast_proto::temporal::enums::v1::{QueryResultType, WorkflowTaskFailedCause};

@@ -10,7 +10,7 @@ pub use options::{Addresses, dev, members, proxy, restore, restore_from_data_dir
 pub use ports::free_ports;
 pub use process::{Process, write_into};
 pub use rustix::process::Signal;
-pub use usage::{bytes_in, cpu_ms, metric, peak_rss_kib, rss_kib};
+pub use usage::{bytes_in, cpu_ms, cpu_with_children_ms, metric, peak_rss_kib, rss_kib};
 
 use std::io;
 use std::path::PathBuf;
@@ -26,7 +26,7 @@ pub fn built(name: &str) -> io::Result<PathBuf> {
     let own = std::env::current_exe()?;
     let mut places = own.ancestors().skip(1).take(2);
     let found = places.find_map(|folder| Some(folder.join(name)).filter(|path| path.exists()));
-    let why = || format!("{name} was not built; cargo build --workspace --bins --examples");
+    let why = || format!("{name} was not built; run `cargo xtask build-tests`");
     found.ok_or_else(|| io::Error::new(io::ErrorKind::NotFound, why()))
 }
 

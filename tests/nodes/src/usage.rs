@@ -26,14 +26,20 @@ fn status_kib(pid: u32, name: &str) -> io::Result<u64> {
 /// Returns the CPU time that a process has used.
 pub fn cpu_ms(pid: u32) -> io::Result<u64> {
     let stat = std::fs::read_to_string(format!("/proc/{pid}/stat"))?;
-    Ok(cpu_ticks(&stat) * MS_PER_TICK)
+    Ok(cpu_ticks(&stat, 2) * MS_PER_TICK)
 }
 
-/// Returns the user and system time (fields 14 and 15). The process name in parentheses may contain
-/// spaces.
-fn cpu_ticks(stat: &str) -> u64 {
+/// Returns the CPU time of a process and of all descendants for which their parents have waited.
+pub fn cpu_with_children_ms(pid: u32) -> io::Result<u64> {
+    let stat = std::fs::read_to_string(format!("/proc/{pid}/stat"))?;
+    Ok(cpu_ticks(&stat, 4) * MS_PER_TICK)
+}
+
+/// Adds `count` times from field 14 on: user and system time, then those of the children. The
+/// process name in parentheses may contain spaces.
+fn cpu_ticks(stat: &str, count: usize) -> u64 {
     let fields = stat.rsplit_once(')').map_or("", |(_, fields)| fields);
-    let ticks = fields.split_whitespace().skip(11).take(2);
+    let ticks = fields.split_whitespace().skip(11).take(count);
     ticks.filter_map(|field| field.parse::<u64>().ok()).sum()
 }
 
@@ -66,7 +72,7 @@ mod tests {
     #[test]
     fn what_the_kernel_and_a_node_say_is_read() {
         let stat = "7 (a b) c) S 1 2 3 4 5 6 7 8 9 10 250 50 0 0 20 0 1 0 0 0 0";
-        assert_eq!(cpu_ticks(stat), 300);
+        assert_eq!(cpu_ticks(stat, 2), 300);
         assert!(rss_kib(std::process::id()).expect("this process") > 0);
         let page = "# TYPE a counter\na{kind=\"x\"} 3\na{kind=\"y\"} 4\nab 9\nb 2\n";
         let values = ["a{kind=\"y\"}", "b", "c"].map(|name| metric(page, name));

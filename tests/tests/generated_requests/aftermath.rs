@@ -1,7 +1,7 @@
 //! Uses the objects after a request, because a stored value often does its harm later.
 
-use crate::rpc::{Caller, PATIENCE, PAUSE, Rpc, Stop, unless_refused};
-use crate::scene::{Completion, Scene, WorkflowTask, decode, timer};
+use crate::generated_requests::rpc::{Caller, PATIENCE, PAUSE, Rpc, Stop, unless_refused};
+use crate::generated_requests::scene::{Completion, Scene, WorkflowTask, decode, timer};
 use std::time::Instant;
 use steadfast_proto::temporal::enums::v1::{PendingWorkflowTaskState, WorkflowExecutionStatus};
 use steadfast_proto::temporal::history::v1::{History, HistoryEvent, history_event::Attributes};

@@ -1,10 +1,10 @@
 //! One case: its requests follow from the seed, the RPC and the case's number alone.
 
-use crate::aftermath;
-use crate::request::Writer;
-use crate::rpc::{Caller, PATIENCE, Rpc, SHORT_WAIT, Stop};
-use crate::scene::{Completed, Scene, decode};
-use crate::site::{Edge, Site};
+use crate::generated_requests::aftermath;
+use crate::generated_requests::request::Writer;
+use crate::generated_requests::rpc::{Caller, PATIENCE, Rpc, SHORT_WAIT, Stop};
+use crate::generated_requests::scene::{Completed, Scene, decode};
+use crate::generated_requests::site::{Edge, Site};
 use rand::{Rng, SeedableRng};
 use rand_chacha::ChaCha8Rng;
 use std::fmt;
@@ -157,7 +157,10 @@ impl Running<'_> {
     }
 
     async fn send_edges(&mut self) -> Result<(), Stop> {
-        let (rpc, count) = (self.rpc, crate::edge::one(&[1, 1, 2], &mut self.random));
+        let (rpc, count) = (
+            self.rpc,
+            crate::generated_requests::edge::one(&[1, 1, 2], &mut self.random),
+        );
         let sites = (0..count).filter_map(|_| rpc.sites.choose(&mut self.random));
         let sites: Vec<Site<'_>> = sites.collect();
         self.send_and_correct(&sites).await

@@ -1,9 +1,9 @@
 //! Long lists that meet large objects. The generator seldom draws both at once.
 
-use crate::aftermath::describe;
-use crate::nodes::Nodes;
-use crate::rpc::Stop;
-use crate::scene::{self, Scene, cancel_activity, command};
+use crate::generated_requests::aftermath::describe;
+use crate::generated_requests::nodes::Nodes;
+use crate::generated_requests::rpc::Stop;
+use crate::generated_requests::scene::{self, Scene, cancel_activity, command};
 use prost::Message;
 use steadfast_proto::temporal::command::v1::ModifyWorkflowPropertiesCommandAttributes as Modify;
 use steadfast_proto::temporal::command::v1::command::Attributes;
@@ -41,7 +41,9 @@ async fn many_paused_activities_are_cancelled_with_little_work() {
         ..Default::default()
     };
     scene.call::<()>("PauseActivity", by_type).await.unwrap();
-    let events = crate::aftermath::history(&mut scene).await.unwrap();
+    let events = crate::generated_requests::aftermath::history(&mut scene)
+        .await
+        .unwrap();
     let pending = events
         .iter()
         .filter(|event| event.event_type() == EventType::ActivityTaskScheduled)

@@ -1,10 +1,10 @@
 //! The nodes under their memory cap, and what must hold for them in the end.
 
-use crate::rpc::{Caller, PATIENCE};
+use crate::generated_requests::rpc::{Caller, PATIENCE};
 use rustix::process::{Pid, Resource, Rlimit, prlimit};
 use std::collections::BTreeSet;
-use steadfast::cli::http_get::get;
 use steadfast_engine::budget::MUTATION_STEPS_MAX;
+use steadfast_net::http_get::get;
 use steadfast_proto::internal::admin::v1 as admin;
 use steadfast_test_nodes::metric;
 use steadfast_tests::cluster::Cluster;

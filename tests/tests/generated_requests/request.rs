@@ -1,8 +1,8 @@
 //! Writes the bytes of a request from its descriptor.
 
-use crate::edge::{self, one};
-use crate::site::{self, Edge, Site};
-use crate::usual::{self, Usual};
+use crate::generated_requests::edge::{self, one};
+use crate::generated_requests::site::{self, Edge, Site};
+use crate::generated_requests::usual::{self, Usual};
 use bytes::Bytes;
 use prost::Message;
 use prost::encoding::{self, WireType};

@@ -1,7 +1,7 @@
 //! The served RPCs, and a client that tells refusals from faults.
 
-use crate::as_bytes::AsBytes;
-use crate::site::Sites;
+use crate::generated_requests::as_bytes::AsBytes;
+use crate::generated_requests::site::Sites;
 use bytes::Bytes;
 use prost_reflect::{DescriptorPool, MethodDescriptor};
 use std::collections::BTreeMap;
@@ -29,7 +29,7 @@ pub(crate) static POOL: LazyLock<DescriptorPool> =
 
 /// Every RPC that has a handler, by name.
 pub(crate) static RPCS: LazyLock<BTreeMap<String, Rpc>> = LazyLock::new(|| {
-    let handlers = include_str!("../../../node/src/api/service.rs");
+    let handlers = include_str!("../../../node/server/src/api/service.rs");
     let mut rpcs = BTreeMap::new();
     for service in [
         "temporal.api.workflowservice.v1.WorkflowService",

@@ -1,8 +1,10 @@
 //! Creates the live objects that a request names, and plays their worker.
 
-use crate::request::{Names, Writer};
-use crate::rpc::{Caller, PATIENCE, PAUSE, RPCS, Rpc, SHORT_WAIT, Stop, unless_refused};
-use crate::{edge, usual};
+use crate::generated_requests::request::{Names, Writer};
+use crate::generated_requests::rpc::{
+    Caller, PATIENCE, PAUSE, RPCS, Rpc, SHORT_WAIT, Stop, unless_refused,
+};
+use crate::generated_requests::{edge, usual};
 use bytes::Bytes;
 use prost::{Message, Name};
 use rand::{Rng, SeedableRng};

@@ -1,7 +1,7 @@
 //! The places of a request that can get an edge value.
 
-use crate::rpc::POOL;
-use crate::{edge, usual};
+use crate::generated_requests::rpc::POOL;
+use crate::generated_requests::{edge, usual};
 use prost_reflect::{FieldDescriptor, Kind, MessageDescriptor};
 use rand::seq::{IndexedRandom, IteratorRandom};
 use rand_chacha::ChaCha8Rng;
@@ -44,7 +44,7 @@ pub(crate) enum Edge {
 
 impl Edge {
     pub(crate) fn is_chosen(self) -> bool {
-        let names = crate::setting("REQUESTS_EDGES", String::new());
+        let names = crate::generated_requests::setting("REQUESTS_EDGES", String::new());
         names
             .split(',')
             .any(|name| format!("{self:?}").starts_with(name))

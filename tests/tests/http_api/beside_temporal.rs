@@ -1,8 +1,8 @@
 //! Plays `requests.txt` on a real Temporal server and on a node, and compares the answers.
 
-use crate::port::{Answer, Port};
-use crate::script::{Step, steps};
-use crate::secured::LIMIT;
+use crate::http_api::port::{Answer, Port};
+use crate::http_api::script::{Step, steps};
+use crate::security::secured::LIMIT;
 use base64::prelude::{BASE64_STANDARD, Engine};
 use serde_json::Value;
 use std::path::Path;

@@ -1,7 +1,7 @@
 //! The routes of Nexus on real nodes: starts and cancellations from outside.
 
-use crate::port::{JSON, Port, finish};
-use crate::secured::{self, LIMIT, Secured};
+use crate::http_api::port::{JSON, Port, finish};
+use crate::security::secured::{self, LIMIT, Secured};
 use serde_json::json;
 use steadfast_net::Dialer;
 use steadfast_proto::temporal::nexus::v1::start_operation_response::{Async, Sync, Variant};

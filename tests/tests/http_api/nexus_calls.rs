@@ -1,8 +1,8 @@
 //! The HTTP calls of a node. Standalone operations are the callers, and the servers are the test's own.
 
-use crate::nexus::{answer, create_endpoint, poll, start_of, started};
-use crate::port::{JSON, Port};
-use crate::secured::{self, LIMIT};
+use crate::http_api::nexus::{answer, create_endpoint, poll, start_of, started};
+use crate::http_api::port::{JSON, Port};
+use crate::security::secured::{self, LIMIT};
 use axum::extract::{Request as HttpRequest, State};
 use axum::http::{HeaderMap, StatusCode};
 use axum::response::{IntoResponse, Response};

@@ -1,7 +1,7 @@
 //! What only real nodes show: forwarding, roles, and the limits at their port.
 
-use crate::port::{JSON, Port, finish};
-use crate::secured::{LIMIT, Secured};
+use crate::http_api::port::{JSON, Port, finish};
+use crate::security::secured::{LIMIT, Secured};
 use steadfast_net::Dialer;
 use steadfast_tests::cluster::Cluster;
 use steadfast_tests::{Error, wait_for};

@@ -1,6 +1,6 @@
 //! A client that sends exactly the bytes of a test: no library corrects a path or adds a header.
 
-use crate::secured::LIMIT;
+use crate::security::secured::LIMIT;
 use serde_json::Value;
 use steadfast_net::Dialer;
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWriteExt};

@@ -1,6 +1,6 @@
 //! Reads `requests.txt`, and masks what differs between any two servers.
 
-use crate::port::JSON;
+use crate::http_api::port::JSON;
 use serde_json::Value;
 
 /// Each server has its own values of these fields.

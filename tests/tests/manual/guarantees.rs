@@ -1,6 +1,6 @@
-//! Each row of `docs/guarantees.md` has a proof.
+//! Each row of `docs/concepts/guarantees.md` has a proof.
 
-use crate::pages;
+use crate::manual::pages;
 use std::time::Duration;
 use steadfast_proto::temporal::common::v1::WorkflowExecution;
 use steadfast_proto::temporal::workflowservice::v1 as wire;
@@ -12,16 +12,17 @@ use tonic::{Code, Request};
 #[test]
 fn each_guarantee_names_a_checker_a_script_or_a_test() {
     let sources: String = pages::files("rs").iter().map(pages::read).collect();
+    let checkers = pages::read("jepsen/src/checkers.rs");
+    let checkers = checkers.split_once("\ncheckers! {").unwrap().1;
+    let checkers = checkers.split_once('}').unwrap().0;
     let scripts = pages::files("txt");
     let exists = |name: &str| {
         let script = format!("scripts/{name}.txt");
-        steadfast_jepsen::checkers::ALL
-            .iter()
-            .any(|checker| checker.0 == name)
+        checkers.contains(&format!("\n    {name},\n"))
             || scripts.iter().any(|path| path.ends_with(&script))
             || sources.contains(&format!("fn {name}()"))
     };
-    let page = pages::read("docs/guarantees.md");
+    let page = pages::read("docs/concepts/guarantees.md");
     let rows = page.lines().filter_map(|line| line.rsplit_once(" | "));
     for (promise, proofs) in rows.filter(|(_, proofs)| *proofs != "shown by |") {
         assert!(proofs.contains('`'), "no proof: {promise}");

@@ -1,9 +1,9 @@
 //! Takes one cluster from its first start to its restore, with the commands of the manual.
 
-use crate::plan::{Scene, commands};
-use crate::terminal::{LIMIT, Terminal};
+use crate::manual::plan::{Scene, commands};
+use crate::manual::terminal::{LIMIT, Terminal};
 use std::net::TcpListener;
-use steadfast::cli::http_get::get;
+use steadfast_net::http_get::get;
 use steadfast_test_nodes::Process;
 use steadfast_tests::client::Client;
 use steadfast_tests::skipped::report_skipped;

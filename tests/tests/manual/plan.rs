@@ -1,6 +1,6 @@
 //! Says where each command of the manual runs. A command without a row fails the test.
 
-use crate::pages;
+use crate::manual::pages;
 
 /// A moment in one of the tests, at which its commands run.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -86,9 +86,8 @@ const INSTALLS: &str = "it downloads packages; the test uses those of `cargo xta
 
 /// The first words of commands that cannot run in a test, and the reasons.
 const NOT_RUN: &[(&str, &str)] = &[
-    ("cargo install --locked --profile dist --path node", BUILDS),
+    ("cargo install --locked --profile dist", BUILDS),
     ("cargo xtask", BUILDS),
-    ("cargo test", BUILDS),
     ("cargo run", BUILDS),
     (
         "cargo new greeter",

@@ -1,7 +1,7 @@
 //! Tests that an operator cannot give the majority away, and sees when it is missing.
 
 use super::{LIMIT, command, until_done};
-use steadfast::cli::http_get::get;
+use steadfast_net::http_get::get;
 use steadfast_tests::client::Client;
 use steadfast_tests::cluster::{Cluster, Signal};
 use steadfast_tests::command::steadfast;
@@ -26,7 +26,7 @@ async fn page(cluster: &Cluster, id: u64, path: &str) -> Result<String, Error> {
 
 /// Waits for samples such as `ready 1`. The manual must name each of these metrics.
 async fn wait_for_metrics(cluster: &Cluster, id: u64, samples: &[&str]) -> Result<(), Error> {
-    let manual = include_str!("../../../docs/operations.md");
+    let manual = include_str!("../../../docs/operate/monitor.md");
     for name in samples.iter().filter_map(|sample| sample.split(' ').next()) {
         assert!(manual.contains(&format!("`steadfast_{name}`")), "{name}");
     }

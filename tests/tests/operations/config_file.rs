@@ -1,6 +1,6 @@
 //! Temporal's file of dynamic configuration, and rate limits.
 
-use crate::LIMIT;
+use crate::operations::LIMIT;
 use steadfast_proto::temporal::common::v1::{RetryPolicy, WorkflowType};
 use steadfast_proto::temporal::history::v1::history_event::Attributes;
 use steadfast_proto::temporal::taskqueue::v1::TaskQueue;

@@ -1,7 +1,7 @@
 //! Portable programs that take or send messages, as in `tests/sdk/python/portable_workflows.py`.
 
-use crate::activities::DOUBLE;
-use crate::workflows::{HOUR, MINUTE, type_of};
+use crate::portable_histories::activities::DOUBLE;
+use crate::portable_histories::workflows::{HOUR, MINUTE, type_of};
 use std::time::Duration;
 use steadfast_sdk::workflow::{self as wf, ChildCancellationType, Shared};
 use steadfast_sdk::{Failure, Result, SearchAttributes, workflow};

@@ -2,8 +2,8 @@
 //! `tests/sdk/portable.json` with a client. The players of the other SDKs are
 //! `tests/sdk/python/portable.py` and `tests/sdk/typescript/portable.js`.
 
-use crate::activities::{self, Gates};
-use crate::{messages, workflows};
+use crate::portable_histories::activities::{self, Gates};
+use crate::portable_histories::{messages, workflows};
 use serde_json::Value;
 use std::time::Duration;
 use steadfast_proto::temporal::enums::v1::EventType;

@@ -1,6 +1,6 @@
 //! Compares the histories with the normalisation of the recorded suite.
 
-use crate::{Recorded, SDKS};
+use crate::portable_histories::{Recorded, SDKS};
 use std::time::Duration;
 use steadfast_tests::program::Program;
 use steadfast_tests::sdk;

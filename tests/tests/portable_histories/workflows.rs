@@ -1,7 +1,7 @@
 //! Portable programs that start activities, timers or children, as in
 //! `tests/sdk/python/portable_workflows.py`.
 
-use crate::activities::{DOUBLE, FLAKY, Gates, REFUSE, RESUME};
+use crate::portable_histories::activities::{DOUBLE, FLAKY, Gates, REFUSE, RESUME};
 use std::time::Duration;
 use steadfast_sdk::workflow::{self as wf, CancellationType, Shared};
 use steadfast_sdk::{Args, Failure, FailureKind, Result, RetryPolicy, workflow};

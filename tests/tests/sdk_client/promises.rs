@@ -1,6 +1,6 @@
 //! The documented behaviour of the client, each part tested against the node at an address.
 
-use crate::worker::{Worker, turned};
+use crate::sdk_client::worker::{Worker, turned};
 use futures::future::BoxFuture;
 use futures::stream::TryStreamExt;
 use std::sync::Arc;

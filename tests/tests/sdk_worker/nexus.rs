@@ -1,7 +1,7 @@
 //! Tests Nexus operations: Rust on both sides, and with the official Python and Go SDKs on the other side.
 
-use crate::server::{Server, has_event, until};
-use crate::service::{Call, Cancel, ECHO, Job, register};
+use crate::sdk_worker::server::{Server, has_event, until};
+use crate::sdk_worker::service::{Call, Cancel, ECHO, Job, register};
 use futures::future::join_all;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU32, Ordering};

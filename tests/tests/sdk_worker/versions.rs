@@ -1,6 +1,6 @@
 //! Tests two versions of a worker deployment side by side.
 
-use crate::server::{Server, until};
+use crate::sdk_worker::server::{Server, until};
 use std::time::Duration;
 use steadfast_sdk::client::VersioningOverride;
 use steadfast_sdk::client::deployment::{DeploymentHandle, WorkerDeploymentVersionStatus};

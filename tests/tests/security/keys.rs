@@ -1,9 +1,9 @@
 //! The life of keys and tokens, the HTTP port, and the audit log.
 
-use crate::secured::{LIMIT, Secured, denial, describe, poll, queue, start};
+use super::api_key;
+use crate::security::secured::{LIMIT, Secured, denial, describe, poll, queue, start};
 use serde_json::Value;
 use std::time::Duration;
-use steadfast::access::api_key;
 use steadfast_proto::internal::admin::v1 as admin;
 use steadfast_proto::internal::admin::v1::admin_service_client::AdminServiceClient;
 use steadfast_proto::temporal::workflowservice::v1 as wire;
@@ -61,7 +61,7 @@ async fn a_compressed_request_above_the_limit_is_too_large_and_not_forbidden() {
     let gzip = tonic::codec::CompressionEncoding::Gzip;
     let mut writer = secured.service(1, &key).send_compressed(gzip);
     let mut request = start("own", "large");
-    request.identity = "x".repeat(steadfast::api::MESSAGE_BYTES_MAX);
+    request.identity = "x".repeat(4 << 20);
     let status = writer.start_workflow_execution(request).await.unwrap_err();
     assert_eq!(status.code(), Code::ResourceExhausted, "{status:?}");
     assert!(status.message().contains("after decompression"));
@@ -104,7 +104,7 @@ async fn a_key_expires_and_survives_a_restart_only_as_its_hash() {
     let (id, short) = api_key::from_random([7; 38]);
     let request = admin::CreateApiKeyRequest {
         id,
-        secret_hash: api_key::hash(&short).to_vec().into(),
+        secret_hash: api_key::hash(&short).into(),
         owner: "short".to_owned(),
         roles: vec!["own:read".to_owned()],
         lifetime_seconds: 1,
@@ -209,7 +209,7 @@ async fn the_audit_log_says_who_did_what_but_has_no_payload_and_no_key() {
     let lines: Vec<_> = lines
         .map(|line| fields.map(|it| line[it].as_str().unwrap().to_owned()))
         .collect();
-    let id = api_key::id_of(&key).unwrap();
+    let id = key.split('_').nth(1).unwrap();
     let started = |at, code| {
         [
             "own:write",

@@ -1,8 +1,8 @@
 //! What a secured node does at its limits.
 
-use crate::secured::{LIMIT, Secured, describe};
+use super::api_key;
+use crate::security::secured::{LIMIT, Secured, describe};
 use futures::future::join_all;
-use steadfast::access::api_key;
 use steadfast_net::http_get::get;
 use steadfast_proto::internal::admin::v1 as admin;
 use steadfast_proto::internal::admin::v1::admin_service_client::AdminServiceClient;
@@ -60,7 +60,7 @@ async fn the_list_has_one_key_more_than_a_page_and_a_missing_namespace_gets_a_wa
         let (id, key) = api_key::from_random(rand::random());
         let request = admin::CreateApiKeyRequest {
             id,
-            secret_hash: api_key::hash(&key).to_vec().into(),
+            secret_hash: api_key::hash(&key).into(),
             owner: format!("owner-{number}"),
             roles: vec!["own:read".to_owned()],
             lifetime_seconds: 0,

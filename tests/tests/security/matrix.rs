@@ -1,8 +1,8 @@
 //! Every RPC with every role, in the right and in wrong namespaces, direct and forwarded. The rules
-//! here are those of `docs/security.md`, written without a look at the server's table.
+//! here are those of `docs/operate/secure.md`, written without a look at the server's table.
 
-use crate::as_bytes::AsBytes;
-use crate::secured::{LIMIT, Secured, denial};
+use crate::security::as_bytes::AsBytes;
+use crate::security::secured::{LIMIT, Secured, denial};
 use bytes::Bytes;
 use prost::Message;
 use prost_reflect::{DescriptorPool, DynamicMessage, MessageDescriptor, Value};

@@ -1,6 +1,6 @@
 //! TLS between nodes and for the Rust SDK, and the options that a node refuses.
 
-use crate::secured::{LIMIT, Secured, Service, describe};
+use crate::security::secured::{LIMIT, Secured, Service, describe};
 use steadfast_sdk::client::{Client, Pem};
 use steadfast_tests::command::steadfast;
 use steadfast_tests::sdk_settings::create_certificates;

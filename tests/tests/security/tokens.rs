@@ -1,7 +1,7 @@
 //! Requests that reach a namespace without naming it: by a token, an id or a command.
 
-use crate::matrix::call;
-use crate::secured::{LIMIT, Secured, Service, denial, describe, poll, start};
+use crate::security::matrix::call;
+use crate::security::secured::{LIMIT, Secured, Service, denial, describe, poll, start};
 use bytes::Bytes;
 use prost::Message;
 use prost_reflect::{DescriptorPool, DynamicMessage, Value};

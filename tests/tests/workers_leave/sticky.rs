@@ -3,7 +3,7 @@
 
 use super::{PATIENCE, POLL, TASK_TIMEOUT_SECONDS, poll_queue, queue, start};
 use std::time::Duration;
-use steadfast::cli::http_get::get;
+use steadfast_net::http_get::get;
 use steadfast_proto::temporal::common::v1::WorkflowExecution;
 use steadfast_proto::temporal::enums::v1::{EventType, QueryResultType, TaskQueueKind};
 use steadfast_proto::temporal::query::v1::WorkflowQuery;

@@ -1,16 +1,26 @@
 //! `cargo xtask example`: runs an example on its own cluster.
 
 use crate::bench::Cluster;
-use crate::program::cargo;
+use crate::program::build_with;
 use crate::{say, target_dir};
 use std::process::Command;
+
+pub(crate) const NAMES: [&str; 8] = [
+    "order",
+    "travel_saga",
+    "subscription_billing",
+    "provisioning",
+    "massive_cron",
+    "encryption",
+    "versions",
+    "other_team",
+];
 
 /// The example and its options.
 #[derive(Debug, clap::Args)]
 pub(crate) struct ExampleArgs {
     /// Run the example in this folder of `examples`
-    #[arg(value_parser = ["order", "travel_saga", "subscription_billing", "provisioning",
-                          "massive_cron", "encryption", "versions", "other_team"])]
+    #[arg(value_parser = NAMES)]
     name: String,
     /// Use the programs of the last build
     #[arg(long)]
@@ -23,7 +33,7 @@ pub(crate) struct ExampleArgs {
 /// Runs the example. Its exit code says whether everything happened exactly once.
 pub(crate) fn run(args: &ExampleArgs) -> Result<(), String> {
     if !args.no_build {
-        cargo("build --quiet --locked -p steadfast -p steadfast-examples --bins")?;
+        build_with(&[&args.name])?;
     }
     let programs = target_dir().join("debug");
     let folder = target_dir().join(format!("example-{}-{}", args.name, std::process::id()));

@@ -1,6 +1,6 @@
 //! `cargo xtask golden`: replays recordings of a Temporal server against three nodes.
 
-use crate::program::{cargo, run_command};
+use crate::program::{build_with, run_command};
 use crate::{root, say, sdks, target_dir};
 use std::path::{Path, PathBuf};
 use std::process::Command;
@@ -45,12 +45,14 @@ pub(crate) fn run(args: &GoldenArgs) -> Result<(), String> {
         .golden
         .clone()
         .unwrap_or_else(|| root().join("tests/golden"));
-    sdks::install()?;
+    if !args.no_build {
+        sdks::install()?;
+    }
     if let Some(address) = &args.record {
         return record(args, &golden, address);
     }
     if !args.no_build {
-        cargo("build --quiet --locked -p steadfast -p steadfast-tests --bins")?;
+        build_with(&["golden"])?;
     }
     let target = target_dir();
     let logs = target.join("xtask");

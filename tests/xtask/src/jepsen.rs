@@ -1,6 +1,6 @@
 //! `cargo xtask jepsen` and `cargo xtask chaos`: build the fault injector and run it.
 
-use crate::program::{Arguments, NO_BUILD, build, run_command};
+use crate::program::{Arguments, NO_BUILD, build_with, run_command};
 
 /// Begins a line that names a run which this machine cannot do; [`crate::steps`] shows such lines.
 pub(crate) const SKIPPED: &str = "SKIPPED";
@@ -9,7 +9,7 @@ pub(crate) const SKIPPED: &str = "SKIPPED";
 pub(crate) fn run(mut arguments: Arguments) -> Result<(), String> {
     let no_build = arguments.take_flag(NO_BUILD);
     if !no_build {
-        build(&["steadfast", "jepsen"])?;
+        build_with(&["jepsen"])?;
     }
     if arguments.explain(&[NO_BUILD], "jepsen")? {
         return Ok(());

@@ -10,6 +10,7 @@ mod jepsen;
 mod licences;
 mod lockstep;
 mod measured;
+mod nextest;
 mod outside;
 mod page;
 mod pitfalls;
@@ -17,12 +18,13 @@ mod plant;
 mod program;
 mod release;
 mod released;
-mod run_tests;
 mod scripts;
 mod sdks;
+mod semver;
 mod simulation;
 mod steps;
 mod temporal;
+mod tidy;
 mod torture;
 mod upgrade;
 
@@ -47,9 +49,16 @@ struct Xtask {
 enum Command {
     /// Run everything that must pass: format, lints, licences and all tests
     Test(steps::TestArgs),
-    /// Run all tests except those in documents, two programs at a time
-    RunTests,
-    /// Check format, lints, licences and pinned versions
+    /// Run the tests whose names contain a text, such as `manual::`; options go to nextest
+    #[command(disable_help_flag = true)]
+    T(Arguments),
+    /// Build all tests and programs, for the commands that take --no-build
+    BuildTests,
+    /// Check the rules of the repository: imports, sizes of files, links, pinned versions
+    Tidy,
+    /// Check that the SDK breaks no program of the newest release
+    Semver,
+    /// Check format, lints, licences and the rules of the repository
     Lint,
     /// Format the code and apply clippy's suggestions
     Fix,
@@ -108,7 +117,7 @@ enum Command {
     Sdks,
     /// Run the SDKs' portable programs on a real Temporal server, built from its Go modules
     Temporal,
-    /// Check the licence of each dependency, and the pinned versions
+    /// Check the licence of each dependency, and where it comes from
     CheckLicences,
     /// Check Python, TypeScript and the hosted workflows
     CheckScripts,
@@ -121,7 +130,10 @@ enum Command {
 fn main() -> ExitCode {
     let result = match Xtask::parse().command {
         Command::Test(args) => steps::test(&args),
-        Command::RunTests => run_tests::run(),
+        Command::T(arguments) => nextest::run(arguments),
+        Command::BuildTests => nextest::build(),
+        Command::Tidy => tidy::run(),
+        Command::Semver => semver::check_semver(),
         Command::Lint => steps::lint(),
         Command::Fix => steps::fix(),
         Command::Fuzz(args) => fuzz::run(&args),

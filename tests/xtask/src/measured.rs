@@ -1,7 +1,7 @@
 //! `cargo xtask soak` and `cargo xtask adversity`: build a program of `jepsen`, run it, and put its
 //! figures into a document.
 
-use crate::program::{Arguments, NO_BUILD, OwnFlag, RELEASE, build, cargo};
+use crate::program::{Arguments, NO_BUILD, OwnFlag, RELEASE, build_with, cargo};
 use crate::{document, say, target_dir};
 use std::path::PathBuf;
 
@@ -28,7 +28,7 @@ pub(crate) fn adversity(arguments: Arguments) -> Result<(), String> {
 fn run(name: &str, mut arguments: Arguments, is_written: bool) -> Result<(), String> {
     let [no_build, release, dist] = FLAGS.map(|flag| arguments.take_flag(flag));
     if !no_build {
-        build(&["steadfast", name])?;
+        build_with(&[name])?;
     }
     if arguments.explain(&FLAGS, name)? {
         return Ok(());

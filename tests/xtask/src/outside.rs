@@ -11,6 +11,12 @@ use std::process::Command;
 /// The document whose first program the package runs.
 const DOCUMENT: &str = "sdk/testing/README.md";
 
+/// Sets tokio's flag, as the manual's command does.
+const FLAG: &str = r#"build.rustflags=["--cfg","tokio_unstable"]"#;
+
+/// Only a program without the flag contains this text.
+const WARNING: &str = "built without tokio's flag";
+
 /// Installs the program, and runs the package.
 pub(crate) fn run() -> Result<(), String> {
     let commit = run_in(&root(), "git", &["rev-parse", "HEAD"])?;
@@ -18,19 +24,41 @@ pub(crate) fn run() -> Result<(), String> {
     let temporary = tempfile::tempdir().map_err(|error| format!("temporary folder: {error}"))?;
     let folder = temporary.path();
     say("installing the program from git, which takes long ...");
-    let revision = ["--git", &source, "--rev", commit.trim()];
     let install = [
-        &["install", "--locked", "steadfast", "--root", "."][..],
-        &revision,
-    ]
-    .concat();
-    cargo(folder, &install)?;
-    let installed = folder.join("bin/steadfast");
-    let version = run_in(folder, &installed.to_string_lossy(), &["--version"])?;
-    say(version.trim());
+        "install",
+        "--locked",
+        "--profile",
+        "dist",
+        "steadfast",
+        "--root",
+        ".",
+    ];
+    let revision = ["--git", &source, "--rev", commit.trim(), "--config", FLAG];
+    cargo(folder, &[&install[..], &revision].concat())?;
+    check_program(folder)?;
     say("building a package that depends on the SDK by a git URL ...");
     write_package(folder, &source, commit.trim())?;
     cargo(folder, &["run", "--quiet"])
+}
+
+/// Requires the program that an installation from a clone gives.
+fn check_program(folder: &Path) -> Result<(), String> {
+    let installed = folder.join("bin/steadfast");
+    let version = run_in(folder, &installed.to_string_lossy(), &["--version"])?;
+    say(version.trim());
+    let bytes = fs::read(&installed).map_err(|error| format!("the installed program: {error}"))?;
+    let has = |text: &str| {
+        bytes
+            .windows(text.len())
+            .any(|part| part == text.as_bytes())
+    };
+    if has(WARNING) {
+        return Err("the installed program lacks tokio's flag".to_owned());
+    }
+    if !folder.join("target/dist/deps").exists() {
+        return Err("the installed program was not built with the profile `dist`".to_owned());
+    }
+    Ok(())
 }
 
 fn cargo(folder: &Path, args: &[&str]) -> Result<(), String> {
@@ -57,4 +85,15 @@ fn write_package(folder: &Path, source: &str, commit: &str) -> Result<(), String
     fs::create_dir_all(folder.join("src")).map_err(text)?;
     fs::write(folder.join("Cargo.toml"), manifest).map_err(text)?;
     fs::write(folder.join("src/main.rs"), program).map_err(text)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_manual_has_the_flag_and_the_node_the_warning() {
+        assert!(include_str!("../../../docs/start/install.md").contains(FLAG));
+        assert!(include_str!("../../../node/src/cli/server.rs").contains(WARNING));
+    }
 }

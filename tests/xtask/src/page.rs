@@ -1,7 +1,7 @@
 //! `cargo xtask check-page`: runs the tests of `tests/page` in headless Chromium.
 
 use crate::jepsen::SKIPPED;
-use crate::program::{cargo, run_command};
+use crate::program::{build, run_command};
 use crate::{root, say, sdks, target_dir};
 use std::env;
 use std::path::PathBuf;
@@ -34,9 +34,9 @@ pub(crate) fn check(args: &CheckArgs) -> Result<(), String> {
     };
     let given = env::var_os("STEADFAST_BIN").map(PathBuf::from);
     if !args.no_build && given.is_none() {
-        cargo("build --quiet --locked -p steadfast")?;
+        build()?;
     }
-    let compiled = sdks::page_tests()?.join("out");
+    let compiled = sdks::page_tests("page")?.join("out");
     let mut tests = sdks::files(&compiled)?;
     tests.retain(|file| {
         let name = file.file_name().unwrap_or_default().to_string_lossy();
@@ -47,7 +47,9 @@ pub(crate) fn check(args: &CheckArgs) -> Result<(), String> {
         return Err("tests/page has no such file; give its name without `.test.ts`".into());
     }
     let program = given.unwrap_or_else(|| target_dir().join("debug/steadfast"));
-    let screenshot = args.screenshot.then(|| root().join("docs/operate/web-page.png"));
+    let screenshot = args
+        .screenshot
+        .then(|| root().join("docs/operate/web-page.png"));
     let mut command = Command::new("node");
     command
         .args(["--test", "--test-reporter=spec", "--test-concurrency=2"])

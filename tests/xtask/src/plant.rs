@@ -4,7 +4,7 @@
 //! A seed counts only if it passes without the bug. A second run with the checkers off shows which
 //! bugs only the checkers find; failed assertions and nodes that stop still count there.
 
-use crate::program::build_with_bugs;
+use crate::program::build_with;
 use crate::{root, say, target_dir};
 use std::fmt::Write as _;
 use std::process::Command;
@@ -51,7 +51,7 @@ const DOCUMENT: &str = "docs/internals/planted-bugs.md";
 /// Plants all bugs, and fails if the simulator misses one.
 pub(crate) fn run(args: &PlantArgs) -> Result<(), String> {
     if !args.no_build {
-        build_with_bugs()?;
+        build_with(&["planted"])?;
     }
     let bugs = select_bugs(args)?;
     let mut table = format!(

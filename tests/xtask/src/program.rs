@@ -38,6 +38,10 @@ impl Arguments {
         self.typed.len() < before
     }
 
+    pub(crate) fn typed(&self) -> &[String] {
+        &self.typed
+    }
+
     /// Returns whether an option was typed.
     pub(crate) fn has(&self, option: &str) -> bool {
         let is_option = |typed: &String| {
@@ -151,18 +155,18 @@ pub(crate) fn cargo(arguments: &str) -> Result<(), String> {
     run_build(command)
 }
 
-/// Builds programs of `jepsen`, and the `steadfast` that they run.
-pub(crate) fn build(programs: &[&str]) -> Result<(), String> {
-    let programs = programs.join(" --bin ");
-    cargo(&format!(
-        "build --quiet --locked -p steadfast -p steadfast-jepsen --bin {programs}"
-    ))
+/// Builds the program `steadfast`, as the tests do.
+pub(crate) fn build() -> Result<(), String> {
+    build_with(&[])
 }
 
-/// Builds the programs of `jepsen` that can plant bugs.
-pub(crate) fn build_with_bugs() -> Result<(), String> {
-    // Builds the whole workspace, so that nothing is built twice.
-    cargo("test --quiet --locked --no-run --workspace --test planted_bugs")
+/// Builds `steadfast` with the features that the tests of the workspace use. So no library is built
+/// twice, and bugs can be planted. Any test turns those features on; `panics` is the smallest.
+pub(crate) const BUILD: &str = "build --quiet --locked --workspace --test panics --bin steadfast";
+
+/// Builds `steadfast` and these programs.
+pub(crate) fn build_with(programs: &[&str]) -> Result<(), String> {
+    cargo(&[&[BUILD], programs].concat().join(" --bin "))
 }
 
 #[cfg(test)]

@@ -72,7 +72,7 @@ fn is_typed(file: &Path) -> bool {
 fn typescript() -> Result<(), String> {
     let folder = target_dir().join("sdk/typescript");
     let (order, environments) = (folder.join("order"), folder.join("environments"));
-    for project in [order, environments, sdks::page_tests()?] {
+    for project in [order, environments, sdks::page_tests("page-lint")?] {
         for (tool, argument) in [("tsc", "--noEmit"), ("eslint", ".")] {
             let mut command = Command::new(folder.join("node_modules/.bin").join(tool));
             command.arg(argument).current_dir(&project);

@@ -59,13 +59,13 @@ pub(crate) fn install() -> Result<(), String> {
 }
 
 /// Copies the tests of the web page and the page's script to where they find the installed packages,
-/// and compiles the tests into `out`. Returns the folder.
-pub(crate) fn page_tests() -> Result<PathBuf, String> {
+/// and compiles the tests into `out`. Returns the folder, which has this name.
+pub(crate) fn page_tests(name: &str) -> Result<PathBuf, String> {
     let typescript = target_dir().join("sdk/typescript");
     if !typescript.join("node_modules/playwright-core").exists() {
         install_sdks()?;
     }
-    let folder = typescript.join("page");
+    let folder = typescript.join(name);
     // A test that was deleted must not stay. The folder may be missing.
     fs::remove_dir_all(&folder).ok();
     copy_files(&root().join("tests/page"), &folder)?;

@@ -1,6 +1,6 @@
 //! `cargo xtask sim`: builds the simulator and runs it.
 
-use crate::program::{Arguments, NO_BUILD, RELEASE, build_with_bugs, cargo, run_command};
+use crate::program::{Arguments, NO_BUILD, RELEASE, build_with, cargo, run_command};
 
 /// Builds and runs the simulator.
 pub(crate) fn run(mut arguments: Arguments) -> Result<(), String> {
@@ -13,12 +13,12 @@ pub(crate) fn run(mut arguments: Arguments) -> Result<(), String> {
     if arguments.has("--speed") && !release {
         return Err("--speed measures a release build: add --release".into());
     }
-    match (no_build, with_bugs) {
-        (true, _) => {}
-        (false, true) => build_with_bugs()?,
-        (false, false) => build(release)?,
-    }
     let program = if with_bugs { "planted" } else { "simulation" };
+    match (no_build, release) {
+        (true, _) => {}
+        (false, true) => cargo("build --quiet --locked -r -p steadfast-jepsen --bin simulation")?,
+        (false, false) => build_with(&[program])?,
+    }
     if arguments.explain(&[NO_BUILD, RELEASE], program)? {
         return Ok(());
     }
@@ -28,11 +28,4 @@ pub(crate) fn run(mut arguments: Arguments) -> Result<(), String> {
     // The allocator keeps the memory of a seed for the next one: some 7 % less time.
     command.env("MIMALLOC_PURGE_DELAY", "-1");
     run_command(command, "the simulation found a violation, or did not run")
-}
-
-fn build(release: bool) -> Result<(), String> {
-    let profile = if release { "release" } else { "dev" };
-    cargo(&format!(
-        "build --quiet --locked --profile {profile} -p steadfast-jepsen --bin simulation"
-    ))
 }

@@ -6,7 +6,7 @@ mod dev_server;
 pub(crate) use dev_server::DevServer;
 
 use crate::program::run_build;
-use crate::{root, say, sdks};
+use crate::{nextest, say, sdks};
 use std::io::{BufRead, BufReader};
 use std::process::{Command, Stdio};
 
@@ -16,6 +16,8 @@ const NAMESPACES: [&str; 4] = ["default", "rust", "python", "typescript"];
 /// Builds the server from its Go modules, starts it, and runs the tests on it.
 pub(crate) fn run() -> Result<(), String> {
     sdks::install()?;
+    let mut tests =
+        nextest::command("binary(cluster) & test(/^(portable_histories|schedules)::/)")?;
     say("building a Temporal server; the first time takes minutes ...");
     let program = sdks::temporal_server()?;
     let mut server = Command::new(&program)
@@ -32,12 +34,7 @@ pub(crate) fn run() -> Result<(), String> {
     }
     let address = address.trim();
     say(&format!("a Temporal server serves at {address}"));
-    let mut tests = Command::new("cargo");
-    tests
-        .args(["test", "--locked", "--workspace"])
-        .args(["--test", "portable_histories", "--test", "schedules"])
-        .env("XTASK_REAL_SERVER", address)
-        .current_dir(root());
+    tests.env("XTASK_REAL_SERVER", address);
     let tested = match address.is_empty() {
         true => Err("the Temporal server does not serve".into()),
         false => run_build(tests).map_err(|_| "a test failed".into()),

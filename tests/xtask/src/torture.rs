@@ -1,7 +1,7 @@
 //! `cargo xtask torture`: builds and runs the program that cuts the power under the storage code.
 
 use crate::jepsen::SKIPPED;
-use crate::program::{Arguments, NO_BUILD, WHERE_POSSIBLE, build_with_bugs, run_command};
+use crate::program::{Arguments, NO_BUILD, WHERE_POSSIBLE, build_with, run_command};
 use crate::say;
 
 /// Builds the program and runs it.
@@ -9,7 +9,7 @@ pub(crate) fn run(mut arguments: Arguments) -> Result<(), String> {
     let no_build = arguments.take_flag(NO_BUILD);
     let where_possible = arguments.take_flag(WHERE_POSSIBLE);
     if !no_build {
-        build_with_bugs()?;
+        build_with(&["torture"])?;
     }
     if arguments.explain(&[NO_BUILD, WHERE_POSSIBLE], "torture")? {
         return Ok(());

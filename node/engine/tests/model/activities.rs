@@ -1,7 +1,7 @@
 //! Random mutations of standalone activities, and operators' calls for any activity.
 
-use crate::commands::{queue, seconds};
-use crate::walk::Walk;
+use crate::model::commands::{queue, seconds};
+use crate::model::walk::Walk;
 use steadfast_engine::mutation::{
     ActivityOperation, ActivitySelection, Mutation, SelectedActivities,
 };

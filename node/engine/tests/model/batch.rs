@@ -1,6 +1,6 @@
 //! Random mutations of batch jobs.
 
-use crate::walk::Walk;
+use crate::model::walk::Walk;
 use steadfast_engine::mutation::{BatchStep, Mutation};
 use steadfast_engine::proto::Proto;
 use steadfast_engine::read::batch::{Targets, all_running, find};

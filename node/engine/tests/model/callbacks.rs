@@ -1,6 +1,6 @@
 //! Random callbacks with the outcomes of their calls, and random pauses of workflows.
 
-use crate::walk::Walk;
+use crate::model::walk::Walk;
 use steadfast_engine::mutation::{ExecutionTarget, Mutation};
 use steadfast_engine::outgoing::{self, CallKind, CallOutcome};
 use steadfast_engine::proto::Proto;

@@ -1,6 +1,6 @@
 //! Random commands with which a workflow completes its task.
 
-use crate::walk::Walk;
+use crate::model::walk::Walk;
 use prost_types::Duration;
 use steadfast_engine::mutation::TaskToken;
 use steadfast_engine::tables::{Record, keys};

@@ -1,6 +1,6 @@
 //! Counts how often the model check reached each kind of mutation, command, event and refusal.
 
-use crate::kinds;
+use crate::model::kinds;
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
 use steadfast_engine::{Mutation, Refusal};

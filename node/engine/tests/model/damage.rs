@@ -1,7 +1,7 @@
 //! Removes records from the states of walks. The invariants must detect each loss.
 
-use crate::memory::Memory;
-use crate::walk::Walk;
+use crate::model::memory::Memory;
+use crate::model::walk::Walk;
 use std::collections::BTreeSet;
 use steadfast_engine::check::check_state;
 use steadfast_engine::id::RunRef;

@@ -1,6 +1,6 @@
 //! Random changes of worker deployments.
 
-use crate::walk::Walk;
+use crate::model::walk::Walk;
 use bytes::Bytes;
 use steadfast_engine::Mutation;
 use steadfast_engine::deployment::{Choice, DeploymentChange as Change};

@@ -2,8 +2,8 @@
 
 #![expect(deprecated, reason = "older SDKs send these fields")]
 
-use crate::commands::{command, json, seconds};
-use crate::walk::Walk;
+use crate::model::commands::{command, json, seconds};
+use crate::model::walk::Walk;
 use prost::Message;
 use steadfast_engine::mutation::{Mutation, TaskToken};
 use steadfast_engine::tables::{Record, keys};

@@ -1,9 +1,9 @@
 //! A few walks with the costly checks after each mutation: a second replica must agree in every detail,
 //! and the whole state must be sound.
 
-use crate::memory::Memory;
-use crate::restore::restore;
-use crate::walk::{Walk, read_back};
+use crate::model::memory::Memory;
+use crate::model::restore::restore;
+use crate::model::walk::{Walk, read_back};
 use std::sync::Arc;
 use steadfast_engine::check::check_state;
 use steadfast_engine::mutation::Proposed;

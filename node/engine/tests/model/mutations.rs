@@ -1,8 +1,8 @@
 //! Random mutations, most of which fit the state.
 
-use crate::commands::{queue, seconds};
-use crate::walk::Walk;
-use crate::walk_updates;
+use crate::model::commands::{queue, seconds};
+use crate::model::walk::Walk;
+use crate::model::walk_updates;
 use steadfast_engine::id::RunRef;
 use steadfast_engine::id::{NamespaceNumber, QueueKey, TaskKind};
 use steadfast_engine::mutation::{ActivityTarget, ExecutionTarget, Mutation, TaskToken};
@@ -161,7 +161,7 @@ impl Walk {
             request.workflow_execution_timeout = seconds(5 + self.number(90));
         }
         if self.chance(20) {
-            let indexed_fields = [("Number".to_owned(), crate::commands::json("7"))].into();
+            let indexed_fields = [("Number".to_owned(), crate::model::commands::json("7"))].into();
             request.search_attributes = Some(SearchAttributes { indexed_fields });
         }
         if self.chance(20) {

@@ -1,7 +1,7 @@
 //! Random Nexus endpoints, commands for operations, outcomes of calls and completions.
 
-use crate::commands::{command, json, seconds};
-use crate::walk::Walk;
+use crate::model::commands::{command, json, seconds};
+use crate::model::walk::Walk;
 use steadfast_engine::id::RunRef;
 use steadfast_engine::mutation::TaskToken;
 use steadfast_engine::nexus::endpoint;

@@ -1,7 +1,7 @@
 //! Random mutations of standalone Nexus operations.
 
-use crate::commands::{json, seconds};
-use crate::walk::Walk;
+use crate::model::commands::{json, seconds};
+use crate::model::walk::Walk;
 use steadfast_engine::Mutation;
 use steadfast_engine::proto::Proto;
 use steadfast_proto::temporal::workflowservice::v1 as wire;

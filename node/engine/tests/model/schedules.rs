@@ -1,7 +1,7 @@
 //! Random mutations of schedules.
 
-use crate::commands::{queue, seconds};
-use crate::walk::Walk;
+use crate::model::commands::{queue, seconds};
+use crate::model::walk::Walk;
 use steadfast_engine::mutation::Mutation;
 use steadfast_engine::proto::Proto;
 use steadfast_engine::time::{Span, Timestamp};

@@ -1,6 +1,6 @@
 //! Random changes of API keys and of the file of dynamic configuration.
 
-use crate::walk::Walk;
+use crate::model::walk::Walk;
 use steadfast_engine::Mutation;
 use steadfast_engine::time::Span;
 

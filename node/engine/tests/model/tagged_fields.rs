@@ -1,7 +1,7 @@
 //! Checks the encoding of records with fields that came after the first release. `stored` has one
 //! encoding of a run and of an activity with these fields.
 
-use crate::stored::{hex, known_encodings};
+use crate::model::stored::{hex, known_encodings};
 use prost::Message;
 use steadfast_engine::tables::{
     ActivityFields, CallbackTotals, PauseFields, QueueTaskFields, Record, RunFields, ScheduleRef,

@@ -1,6 +1,6 @@
 //! Gives versions to the pollers, completions and starts of a walk.
 
-use crate::walk::Walk;
+use crate::model::walk::Walk;
 use steadfast_engine::deployment::VersionId;
 use steadfast_engine::id::{Reservation, WorkerVersion};
 use steadfast_engine::routing::VersionOverride;

@@ -1,8 +1,8 @@
 //! Builds a cluster by mutations, beginning with its bootstrap. The walk applies, checks and counts each
 //! mutation, and logs it as bytes.
 
-use crate::counts::Counts;
-use crate::memory::Memory;
+use crate::model::counts::Counts;
+use crate::model::memory::Memory;
 use bytes::Bytes;
 use std::sync::Arc;
 use steadfast_engine::check::{check_run, check_state};
@@ -133,7 +133,7 @@ impl Walk {
         self.log.push(bincode::serialize(&proposed).unwrap());
         let applied = apply(&self.memory, &proposed).unwrap();
         if let Some(follower) = &mut self.follower {
-            crate::each_step::follow(follower, &proposed, &applied);
+            crate::model::each_step::follow(follower, &proposed, &applied);
         }
         self.record_applied(applied, &proposed.mutation);
         if self.step.is_multiple_of(WHOLE_STATE_EVERY) {

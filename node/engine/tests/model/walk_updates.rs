@@ -1,6 +1,6 @@
 //! Updates of random walks: requests of callers, and answers of workers, most of which are correct.
 
-use crate::memory::Memory;
+use crate::model::memory::Memory;
 use prost::{Message as _, Name};
 use steadfast_engine::mutation::{Mutation, TaskToken};
 use steadfast_engine::proto::Proto;

@@ -1,6 +1,6 @@
 //! API keys in the state.
 
-use crate::world::World;
+use crate::workflows::world::World;
 use steadfast_engine::read::api_key::{by_id, page};
 use steadfast_engine::time::Span;
 use steadfast_engine::{Effect, Mutation, Refusal, Reply, restore};

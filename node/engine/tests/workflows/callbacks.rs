@@ -1,7 +1,7 @@
 //! Callbacks, links and pauses at their limits.
 
-use crate::story::{command, complete_workflow, seconds, start_request};
-use crate::world::World;
+use crate::workflows::story::{command, complete_workflow, seconds, start_request};
+use crate::workflows::world::World;
 use prost::Message;
 use steadfast_engine::mutation::ExecutionTarget;
 use steadfast_engine::proto::Proto;

@@ -1,7 +1,7 @@
 //! Runs that follow each other: retry, cron, continue-as-new.
 
-use crate::story::{command, complete_workflow, seconds, start_request};
-use crate::world::World;
+use crate::workflows::story::{command, complete_workflow, seconds, start_request};
+use crate::workflows::world::World;
 use expect_test::expect;
 use steadfast_engine::mutation::Mutation;
 use steadfast_engine::proto::Proto;

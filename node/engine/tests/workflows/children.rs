@@ -1,7 +1,7 @@
 //! Many children at once, and a quarantined run.
 
-use crate::story::{command, workflow_queue};
-use crate::world::World;
+use crate::workflows::story::{command, workflow_queue};
+use crate::workflows::world::World;
 use std::collections::BTreeMap;
 use steadfast_engine::mutation::Mutation;
 use steadfast_engine::proto::Proto;

@@ -1,7 +1,7 @@
 //! The lengths of ids and names in commands. The limits and their texts are Temporal's.
 
-use crate::story::{command, marker, seconds, timer};
-use crate::world::World;
+use crate::workflows::story::{command, marker, seconds, timer};
+use crate::workflows::world::World;
 use steadfast_engine::{Refusal, Reply};
 use steadfast_proto::temporal::command::v1::command::Attributes;
 use steadfast_proto::temporal::command::v1::{

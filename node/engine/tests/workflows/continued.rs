@@ -1,9 +1,9 @@
 //! At a limit, work continues later. Each test brings at least one item more than its limit.
 
-use crate::children::{deliver, start_child};
-use crate::requests::{activity, payloads, reset, setting, target, update};
-use crate::story::{complete_workflow, poll, timer, workflow_queue};
-use crate::world::World;
+use crate::workflows::children::{deliver, start_child};
+use crate::workflows::requests::{activity, payloads, reset, setting, target, update};
+use crate::workflows::story::{complete_workflow, poll, timer, workflow_queue};
+use crate::workflows::world::World;
 use steadfast_engine::budget::{BUDGET_KEY, MUTATION_STEPS};
 use steadfast_engine::check::check_state;
 use steadfast_engine::event::Attributes;

@@ -1,7 +1,7 @@
 //! Measures the cost of a mutation or a read in records and bytes, because measured times would be
 //! flaky.
 
-use crate::memory::Memory;
+use crate::workflows::memory::Memory;
 use std::cell::Cell;
 use std::sync::Arc;
 use steadfast_engine::Fault;

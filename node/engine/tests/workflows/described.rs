@@ -1,8 +1,8 @@
 //! Descriptions of runs.
 
-use crate::requests::{activity, reset};
-use crate::story::{command, complete_workflow, marker, poll, seconds, start_request};
-use crate::world::World;
+use crate::workflows::requests::{activity, reset};
+use crate::workflows::story::{command, complete_workflow, marker, poll, seconds, start_request};
+use crate::workflows::world::World;
 use steadfast_engine::effect::AssignedTask;
 use steadfast_engine::id::TaskKind;
 use steadfast_engine::mutation::{ActivityTarget, Mutation};
@@ -288,7 +288,7 @@ fn a_failed_request_to_cancel_has_no_control() {
             cancel,
         )],
     );
-    crate::children::deliver(&mut world);
+    crate::workflows::children::deliver(&mut world);
     let (events, _) = world.history(&world.newest("main").run);
     let Some(Event::RequestCancelExternalWorkflowExecutionFailedEventAttributes(failed)) =
         &events[5].attributes

@@ -1,7 +1,7 @@
 //! Fairness keys of queued tasks, and claims of certain tasks.
 
-use crate::story::{poll, start_request};
-use crate::world::World;
+use crate::workflows::story::{poll, start_request};
+use crate::workflows::world::World;
 use steadfast_engine::Reply;
 use steadfast_engine::effect::AssignedTask;
 use steadfast_engine::mutation::Mutation;

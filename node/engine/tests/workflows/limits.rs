@@ -1,7 +1,7 @@
 //! Behaviour at the limits of histories, signals and other data.
 
-use crate::story::{complete_workflow, marker, poll, start_request, timer};
-use crate::world::World;
+use crate::workflows::story::{complete_workflow, marker, poll, start_request, timer};
+use crate::workflows::world::World;
 use expect_test::expect;
 use std::sync::Arc;
 use steadfast_engine::effect::Effect;

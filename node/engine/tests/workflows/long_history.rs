@@ -1,9 +1,9 @@
 //! Long histories: a million events at constant cost, and the bounds that stay when Temporal's
 //! limits are raised.
 
-use crate::cost::{Cost, Counted};
-use crate::story::{command, complete_workflow, marker, timer};
-use crate::world::World;
+use crate::workflows::cost::{Cost, Counted};
+use crate::workflows::story::{command, complete_workflow, marker, timer};
+use crate::workflows::world::World;
 use prost::Message;
 use std::collections::BTreeMap;
 use steadfast_engine::id::{NamespaceNumber, RunRef};
@@ -212,8 +212,8 @@ fn activity(id: usize) -> Command {
             activity_id: id.to_string(),
             activity_type: Some(ActivityType { name: "A".into() }),
             task_queue: Some(queue),
-            schedule_to_close_timeout: crate::story::seconds(60),
-            heartbeat_timeout: crate::story::seconds(5),
+            schedule_to_close_timeout: crate::workflows::story::seconds(60),
+            heartbeat_timeout: crate::workflows::story::seconds(5),
             ..Default::default()
         }),
     )

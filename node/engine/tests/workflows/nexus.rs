@@ -1,8 +1,8 @@
 //! Nexus at the limit of endpoints, under older rules, in a quarantine and after a restore.
 
-use crate::restore::restore;
-use crate::story::{command, seconds};
-use crate::world::World;
+use crate::workflows::restore::restore;
+use crate::workflows::story::{command, seconds};
+use crate::workflows::world::World;
 use std::sync::Arc;
 use steadfast_engine::nexus::endpoint::{self, ENDPOINTS_MAX};
 use steadfast_engine::outgoing::{self, CallbackToken, Completion, CompletionOutcome, ReadyCall};

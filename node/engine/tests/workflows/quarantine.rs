@@ -1,9 +1,9 @@
 //! A run that breaks `apply` is quarantined alone, and loses nothing until its release.
 
-use crate::children::{deliver, start_child};
-use crate::requests::{activity, setting, target};
-use crate::story::{complete_workflow, poll, timer};
-use crate::world::World;
+use crate::workflows::children::{deliver, start_child};
+use crate::workflows::requests::{activity, setting, target};
+use crate::workflows::story::{complete_workflow, poll, timer};
+use crate::workflows::world::World;
 use std::sync::Arc;
 use steadfast_engine::budget::{BUDGET_KEY, MUTATION_STEPS};
 use steadfast_engine::id::{Reservation, RunRef};

@@ -1,6 +1,6 @@
 //! Measures how much of a mutation's time the record of its run takes. Decision 0014 has the figures.
 
-use crate::world::World;
+use crate::workflows::world::World;
 use std::hint::black_box;
 use std::time::{Duration, Instant};
 use steadfast_engine::apply;

@@ -1,7 +1,7 @@
 //! How far back a repeated call is recognized.
 
-use crate::requests::{activity, target};
-use crate::world::World;
+use crate::workflows::requests::{activity, target};
+use crate::workflows::world::World;
 use steadfast_engine::Mutation;
 use steadfast_engine::mutation::{ActivityOperation, ActivitySelection, SelectedActivities};
 use steadfast_engine::time::Span;
@@ -50,7 +50,7 @@ fn a_closed_run_recognizes_its_newest_256_calls_for_activities() {
         world.call(unpause(number)).unwrap();
     }
     world.signal("end").unwrap();
-    world.decide("q", vec![crate::story::complete_workflow()]);
+    world.decide("q", vec![crate::workflows::story::complete_workflow()]);
     world.call(unpause(1)).unwrap();
     world.call(unpause(0)).unwrap_err();
 }

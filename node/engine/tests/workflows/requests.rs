@@ -1,7 +1,7 @@
 //! Requests and steps that the tests of limits share.
 
-use crate::story::{command, poll, seconds, start_request};
-use crate::world::World;
+use crate::workflows::story::{command, poll, seconds, start_request};
+use crate::workflows::world::World;
 use steadfast_engine::effect::AssignedTask;
 use steadfast_engine::id::TaskKind;
 use steadfast_engine::mutation::{ExecutionTarget, TaskToken};

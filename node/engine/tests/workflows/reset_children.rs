@@ -1,9 +1,9 @@
 //! A reset parent gets the start and the end of its child, once and in this order.
 
-use crate::children::{deliver, start_child};
-use crate::requests::{reset, target};
-use crate::story::complete_workflow;
-use crate::world::World;
+use crate::workflows::children::{deliver, start_child};
+use crate::workflows::requests::{reset, target};
+use crate::workflows::story::complete_workflow;
+use crate::workflows::world::World;
 use steadfast_engine::mutation::ExecutionTarget;
 use steadfast_engine::{Mutation, resume};
 use steadfast_proto::temporal::common::v1::WorkflowExecution;
@@ -164,7 +164,7 @@ fn a_child_is_found_behind_101_later_runs_of_its_id() {
         let request = wire::StartWorkflowExecutionRequest {
             workflow_id: "child".into(),
             request_id: number.to_string(),
-            ..crate::story::start_request()
+            ..crate::workflows::story::start_request()
         };
         world
             .call(Mutation::StartWorkflowExecution(request.into()))

@@ -1,6 +1,6 @@
 //! Restores a state in memory, and checks that no worker holds a task afterwards.
 
-use crate::memory::Memory;
+use crate::workflows::memory::Memory;
 use steadfast_engine::check::check_state;
 use steadfast_engine::restore::{OpenRuns, new_cluster, void_activities, void_workflow_task};
 use steadfast_engine::tables::keys::{activity_prefix, prefix_end};

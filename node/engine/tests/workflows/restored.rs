@@ -1,8 +1,8 @@
 //! Turns a backup's state into that of a new cluster.
 
-use crate::restore::restore;
-use crate::story::{command, complete_workflow, poll, seconds, start_request};
-use crate::world::World;
+use crate::workflows::restore::restore;
+use crate::workflows::story::{command, complete_workflow, poll, seconds, start_request};
+use crate::workflows::world::World;
 use steadfast_engine::effect::{AssignedActivityTask, AssignedTask};
 use steadfast_engine::id::{Reservation, TaskKind};
 use steadfast_engine::mutation::{ActivityTarget, Mutation, TaskToken};
@@ -137,6 +137,6 @@ fn claims_are_void_and_everything_is_handed_out_again_as_it_was() {
 
 #[test]
 fn a_state_without_a_cluster_is_not_restored() {
-    let world = crate::memory::Memory::default();
+    let world = crate::workflows::memory::Memory::default();
     assert!(new_cluster(&world, "another").is_err());
 }

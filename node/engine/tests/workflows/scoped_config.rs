@@ -1,8 +1,8 @@
 //! Dynamic configuration for one namespace or task queue, and from a file.
 
-use crate::requests::{activity, payloads, setting};
-use crate::story::{poll, seconds, start_request};
-use crate::world::World;
+use crate::workflows::requests::{activity, payloads, setting};
+use crate::workflows::story::{poll, seconds, start_request};
+use crate::workflows::world::World;
 use steadfast_engine::proto::Proto;
 use steadfast_engine::read::namespace::{self, config_file, has_rate_limits, limits_in, settings};
 use steadfast_engine::{Effect, Mutation, Refusal, Reply};

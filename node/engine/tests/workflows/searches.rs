@@ -1,8 +1,8 @@
 //! Searches in the lists of executions. They give the same rows with and without the search index.
 
-use crate::cost::Counted;
-use crate::story::{command, complete_workflow, start_request};
-use crate::world::World;
+use crate::workflows::cost::Counted;
+use crate::workflows::story::{command, complete_workflow, start_request};
+use crate::workflows::world::World;
 use std::collections::BTreeMap;
 use steadfast_engine::id::ExecutionKind;
 use steadfast_engine::mutation::Mutation;
@@ -310,7 +310,9 @@ fn all_401_runs_of_an_id_are_found() {
     world.start();
     world.decide("q", Vec::new());
     for _ in 0..400 {
-        world.call(crate::requests::reset("", 4)).unwrap();
+        world
+            .call(crate::workflows::requests::reset("", 4))
+            .unwrap();
     }
     assert_eq!(
         found(&world, &world.memory, "WorkflowId = 'main'").len(),

@@ -1,8 +1,8 @@
 //! The started event of a workflow task. The worker, the clients that read the history and the
 //! stored history must have the same event, because workflow code replays from it.
 
-use crate::story::{marker, poll};
-use crate::world::World;
+use crate::workflows::story::{marker, poll};
+use crate::workflows::world::World;
 use prost::Message;
 use steadfast_engine::Reply;
 use steadfast_engine::effect::{AssignedTask, AssignedWorkflowTask};

@@ -1,7 +1,7 @@
 //! Starting, finding and ending workflows: id policies, dedup, delays, cancel, terminate, delete.
 
-use crate::story::{complete_workflow, start_request};
-use crate::world::World;
+use crate::workflows::story::{complete_workflow, start_request};
+use crate::workflows::world::World;
 use expect_test::expect;
 use steadfast_engine::id::ExecutionKind;
 use steadfast_engine::mutation::{ExecutionTarget, Mutation};
@@ -131,7 +131,7 @@ fn a_closed_workflow_is_followed_as_the_reuse_policy_says() {
 fn a_delayed_start_hears_of_a_cancel_at_once_but_not_of_a_signal() {
     let mut world = World::new();
     start(&mut world, |request| {
-        request.workflow_start_delay = crate::story::seconds(60)
+        request.workflow_start_delay = crate::workflows::story::seconds(60)
     })
     .unwrap();
     world.signal("early").unwrap();

@@ -1,8 +1,8 @@
 //! What is committed can be stored and read back, by the rules of each engine version.
 
-use crate::requests::{activity, payloads, reset, setting, target, update};
-use crate::story::{command, start_request};
-use crate::world::World;
+use crate::workflows::requests::{activity, payloads, reset, setting, target, update};
+use crate::workflows::story::{command, start_request};
+use crate::workflows::world::World;
 use prost::Message;
 use std::sync::Arc;
 use steadfast_engine::causes::{FAILURES_MAX, REMOVED, cut_request};

@@ -1,6 +1,6 @@
 //! Short helpers for tests of one workflow, and its history as text.
 
-use crate::world::World;
+use crate::workflows::world::World;
 use prost_types::Duration;
 use std::fmt::Write;
 use steadfast_engine::effect::{AssignedTask, AssignedWorkflowTask, Effect};

@@ -1,7 +1,7 @@
 //! Workflow tasks: buffering, failures, time-outs, stickiness, repeated and late answers.
 
-use crate::story::{complete_workflow, marker, poll, seconds, timer, workflow_queue};
-use crate::world::World;
+use crate::workflows::story::{complete_workflow, marker, poll, seconds, timer, workflow_queue};
+use crate::workflows::world::World;
 use expect_test::expect;
 use steadfast_engine::effect::{AssignedTask, Effect};
 use steadfast_engine::mutation::{ExecutionTarget, Mutation};
@@ -273,7 +273,7 @@ fn a_returned_task_goes_to_the_next_poller_as_it_is() {
 #[test]
 fn a_waiting_poller_gets_the_task_in_the_same_mutation() {
     let mut world = World::new();
-    let start = Mutation::StartWorkflowExecution(Proto(crate::story::start_request()));
+    let start = Mutation::StartWorkflowExecution(Proto(crate::workflows::story::start_request()));
     let (_, effects) = world.apply(start, vec![poll("other"), poll("q")]);
     let assigned = effects
         .iter()
@@ -327,7 +327,7 @@ fn a_run_time_out_ends_a_started_task_and_keeps_what_was_buffered() {
     let request = wire::StartWorkflowExecutionRequest {
         workflow_run_timeout: seconds(3),
         workflow_task_timeout: seconds(30),
-        ..crate::story::start_request()
+        ..crate::workflows::story::start_request()
     };
     world
         .call(Mutation::StartWorkflowExecution(Proto(request)))

@@ -5,8 +5,8 @@ mod inheritance;
 mod overrides;
 mod routing;
 
-use crate::story::{command, poll, seconds, start_request};
-use crate::world::World;
+use crate::workflows::story::{command, poll, seconds, start_request};
+use crate::workflows::world::World;
 use steadfast_engine::deployment::{Choice, DeploymentChange, VersionId};
 use steadfast_engine::effect::{AssignedTask, AssignedWorkflowTask};
 use steadfast_engine::id::{Reservation, TaskKind, WorkerVersion};

@@ -1,7 +1,7 @@
 //! Drives the engine on records in memory, without storage, clock or network.
 
-use crate::cost::{Cost, Counted};
-use crate::memory::Memory;
+use crate::workflows::cost::{Cost, Counted};
+use crate::workflows::memory::Memory;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 use steadfast_engine::check::check_state;

@@ -2,7 +2,7 @@
 //! crash, the log must hold all acknowledged requests, and of the others only the first ones
 //! without a gap.
 
-use crate::support::{DIR, entry, position};
+use crate::log::support::{DIR, entry, position};
 use bytes::Bytes;
 use std::collections::BTreeMap;
 use std::path::Path;

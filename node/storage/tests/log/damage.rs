@@ -1,7 +1,9 @@
 //! Tests that damaged durable bytes stop the start with an error that names the file and the
 //! offset. A torn write at the end must not stop the start.
 
-use crate::support::{Running, entry, indexes, open, position, segment, segments, small, try_open};
+use crate::log::support::{
+    Running, entry, indexes, open, position, segment, segments, small, try_open,
+};
 use std::path::Path;
 use steadfast_storage::disk::{CrashLoss, Disk, SimulatedDisk};
 use steadfast_storage::log::{LogError, LogFault, LogOptions};
@@ -253,7 +255,7 @@ fn rotten_bytes_are_noticed_when_read() {
 #[test]
 fn other_files_are_left_alone() {
     let disk = filled(3, 20);
-    disk.create(&Path::new(crate::support::DIR).join("notes.txt"))
+    disk.create(&Path::new(crate::log::support::DIR).join("notes.txt"))
         .unwrap();
     assert!(try_open(&disk, small()).is_ok());
 }

@@ -1,6 +1,6 @@
 //! Tests failures of the disk while the log is in use.
 
-use crate::support::{Running, answer, entry, indexes, open, position, small};
+use crate::log::support::{Running, answer, entry, indexes, open, position, small};
 use bytes::Bytes;
 use std::sync::{Arc, Mutex};
 use steadfast_storage::disk::{CrashLoss, SimulatedDisk};
@@ -112,7 +112,7 @@ fn a_full_disk_poisons_and_loses_nothing() {
 fn a_disk_too_full_to_create_the_log_is_an_error() {
     let disk = SimulatedDisk::new();
     disk.set_capacity(10);
-    let error = crate::support::try_open(&disk, small()).err().unwrap();
+    let error = crate::log::support::try_open(&disk, small()).err().unwrap();
     assert!(
         error
             .to_string()
@@ -121,7 +121,7 @@ fn a_disk_too_full_to_create_the_log_is_an_error() {
     );
     disk.set_capacity(1 << 20);
     assert!(
-        crate::support::try_open(&disk, small()).is_ok(),
+        crate::log::support::try_open(&disk, small()).is_ok(),
         "the half-made file is in the way"
     );
 }

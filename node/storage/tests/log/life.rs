@@ -1,6 +1,6 @@
 //! Tests that an intact disk returns all that was written, also after reopening.
 
-use crate::support::{Running, answer, entry, indexes, open, position, segments, small};
+use crate::log::support::{Running, answer, entry, indexes, open, position, segments, small};
 use bytes::Bytes;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;

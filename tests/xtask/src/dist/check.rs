@@ -1,7 +1,7 @@
 //! Packs a debug build, and runs the checks of `tests/deploy` on the packages.
 
 use super::debian::{self, Compression};
-use crate::program::{cargo, run_command, run_in};
+use crate::program::{build, run_command, run_in};
 use crate::{root, sdks, target_dir};
 use std::env;
 use std::path::PathBuf;
@@ -29,7 +29,7 @@ pub(crate) struct CheckArgs {
 /// Runs the checks. Each reports itself as skipped if one of its tools is missing.
 pub(crate) fn run(args: &CheckArgs) -> Result<(), String> {
     if !args.no_build && args.program.is_none() {
-        cargo("build --quiet --locked -p steadfast")?;
+        build()?;
     }
     let debug = target_dir().join("debug/steadfast");
     let folder = tempfile::tempdir().map_err(|error| format!("a temporary folder: {error}"))?;

@@ -23,8 +23,7 @@ pub(super) struct Pitfall {
 const RAFT: &str = "steadfast-raft";
 const RAFT_TESTS: &[&str] = &["--test", "raft"];
 const STORAGE: &str = "steadfast-storage";
-const LOG_TESTS: &[&str] = &["--test", "log"];
-const STATE_TESTS: &[&str] = &["--test", "state"];
+const STORAGE_TESTS: &[&str] = &["--test", "storage"];
 
 pub(super) const LIST: &[Pitfall] = &[
     Pitfall {
@@ -55,8 +54,8 @@ pub(super) const LIST: &[Pitfall] = &[
         from: "        disk.sync_dir(dir)\n            .map_err(LogFault::io(\"sync the directory of\", &head.path))?;",
         to: "",
         package: STORAGE,
-        target: LOG_TESTS,
-        test: "crash::what_was_answered_survives_every_crash",
+        target: STORAGE_TESTS,
+        test: "log::crash::what_was_answered_survives_every_crash",
     },
     Pitfall {
         number: 2,
@@ -65,8 +64,8 @@ pub(super) const LIST: &[Pitfall] = &[
         from: "        for done in done {\n            done(Ok(()));",
         to: "        for done in done.into_iter().rev() {\n            done(Ok(()));",
         package: STORAGE,
-        target: LOG_TESTS,
-        test: "life::waiting_appends_share_a_sync_and_are_answered_in_order",
+        target: STORAGE_TESTS,
+        test: "log::life::waiting_appends_share_a_sync_and_are_answered_in_order",
     },
     Pitfall {
         number: 3,
@@ -87,8 +86,8 @@ pub(super) const LIST: &[Pitfall] = &[
         to: "        match request {\n            Request::Vote(..) => inner.queue.push_front(request),\n            \
              request => inner.queue.push_back(request),\n        }",
         package: STORAGE,
-        target: LOG_TESTS,
-        test: "life::waiting_appends_share_a_sync_and_are_answered_in_order",
+        target: STORAGE_TESTS,
+        test: "log::life::waiting_appends_share_a_sync_and_are_answered_in_order",
     },
     Pitfall {
         number: 4,
@@ -119,8 +118,8 @@ pub(super) const LIST: &[Pitfall] = &[
         from: "    file.sync_data()\n        .map_err(StateError::io(\"fsync\", &temporary))?;",
         to: "",
         package: STORAGE,
-        target: STATE_TESTS,
-        test: "install::a_power_cut_during_an_install_leaves_the_old_state_or_the_new",
+        target: STORAGE_TESTS,
+        test: "state::install::a_power_cut_during_an_install_leaves_the_old_state_or_the_new",
     },
     Pitfall {
         number: 6,
@@ -139,8 +138,8 @@ pub(super) const LIST: &[Pitfall] = &[
         from: "            if oldest.get().max_index > self.durable_purge {",
         to: "            if oldest.get().max_index > self.written.purged.map(|purged| purged.index) {",
         package: STORAGE,
-        target: LOG_TESTS,
-        test: "crash::what_was_answered_survives_every_crash",
+        target: STORAGE_TESTS,
+        test: "log::crash::what_was_answered_survives_every_crash",
     },
     Pitfall {
         number: 7,
@@ -304,8 +303,8 @@ pub(super) const LIST: &[Pitfall] = &[
              let chance = std::hash::BuildHasher::hash_one(&chance, self.entropy);\n        \
              let mut bytes = u128::from(chance).to_le_bytes();",
         package: "steadfast-engine",
-        target: &["--test", "properties"],
-        test: "replicas_agree_whatever_happens",
+        target: &["--test", "engine"],
+        test: "properties::replicas_agree_whatever_happens",
     },
     Pitfall {
         number: 15,

@@ -1,276 +1,238 @@
-//! Runs commands one after the other, or some at once. Each has a line of progress and a log.
+//! Runs steps as soon as their needs have passed and the machine has a place for them. Each has a
+//! line of progress and a log.
 
+use super::step::{Kind, Step};
 use super::tally::{Tally, is_notable, skip};
-use crate::{root, say};
-use std::fs::File;
+use crate::{nextest, root, say, target_dir};
+use rustix::process::{Pid, WaitId, WaitIdOptions, waitid};
+use std::fs::{self, File};
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
-use std::time::{Duration, Instant};
-use steadfast_test_nodes::write_into;
+use std::sync::mpsc;
+use std::time::Instant;
+use steadfast_test_nodes::{cpu_with_children_ms, write_into};
 
 /// Lines of a failed step's log that are shown.
 const SHOWN_LINES: usize = 200;
 
-/// A command with a name.
-pub(super) struct Step {
-    name: String,
-    program: PathBuf,
-    args: Vec<String>,
-    beside: bool,
-}
-
-/// Creates a step from words that spaces separate. A path belongs in [`program_step`].
-pub(super) fn step(name: &str, command: &str) -> Step {
-    let (program, args) = command.split_once(' ').unwrap_or((command, ""));
-    program_step(name, Path::new(program), args)
-}
-
-/// Creates a step whose program may have spaces in its path.
-pub(super) fn program_step(name: &str, program: &Path, args: &str) -> Step {
-    Step {
-        name: name.to_string(),
-        program: program.to_owned(),
-        args: args.split_whitespace().map(String::from).collect(),
-        beside: false,
-    }
-}
-
-/// Keeps the steps whose names begin with one of the texts. Without texts, all steps stay.
-pub(super) fn select(steps: Vec<Step>, names: &[String]) -> Result<Vec<Step>, String> {
-    let is_unknown = |name: &&String| !steps.iter().any(|step| step.name.starts_with(*name));
-    if let Some(name) = names.iter().find(is_unknown) {
-        return Err(format!(
-            "no step begins with `{name}`; --list shows the steps"
-        ));
-    }
-    let (mut selected, mut has_partner) = (Vec::new(), false);
-    for step in steps {
-        // A step must not move beside an earlier one, which may build its program.
-        has_partner &= step.beside;
-        if names.is_empty() || names.iter().any(|name| step.name.starts_with(name)) {
-            selected.push(Step {
-                beside: has_partner,
-                ..step
-            });
-            has_partner = true;
-        }
-    }
-    Ok(selected)
-}
-
-impl Step {
-    /// Returns the step's name and its command.
-    pub(super) fn describe(&self) -> String {
-        format!(
-            "{:<40}{} {}",
-            self.name,
-            self.program.display(),
-            self.args.join(" ")
-        )
-    }
-
-    /// Makes the step run at the same time as the previous one.
-    pub(super) fn beside(self) -> Step {
-        Step {
-            beside: true,
-            ..self
-        }
-    }
-}
-
 /// How a step ended.
+#[derive(Default)]
 struct Ended {
     ok: bool,
     log: String,
-    took: Duration,
+    wall_s: u64,
+    cpu_s: u64,
 }
 
-/// Runs all steps, also after a failure, so that one run shows all failures. With a list of
-/// allowed skips, any other skip fails the run.
-pub(super) fn run(steps: &[Step], logs: &Path, allowed: Option<&[String]>) -> Result<(), String> {
-    std::fs::create_dir_all(logs).map_err(|error| format!("{}: {error}", logs.display()))?;
-    let (mut failed, mut times) = (Vec::new(), Vec::new());
-    let mut tally = Tally::default();
-    let mut number = 0;
-    for together in steps.chunk_by(|_, next| next.beside) {
-        let ended = std::thread::scope(|scope| {
-            let running: Vec<_> = together
-                .iter()
-                .map(|step| {
-                    number += 1;
-                    let place = format!("[{number}/{}]", steps.len());
-                    let log = logs.join(format!("{number:02}.log"));
-                    scope.spawn(move || perform(step, &place, &log))
-                })
-                .collect();
-            let join = |running: std::thread::ScopedJoinHandle<'_, _>| {
-                running
-                    .join()
-                    .unwrap_or_else(|_| Err("the thread of a step panicked".to_owned()))
-            };
-            running.into_iter().map(join).collect::<Vec<_>>()
-        });
-        for (step, ended) in together.iter().zip(ended) {
-            let Ended { ok, log, took } = ended?;
-            times.push((step.name.as_str(), took));
-            tally.add(&log, ok);
-            if !ok {
-                failed.push(step.name.clone());
-            }
-        }
-    }
-    say(&slowest_first(times));
-    say(&format!("the logs are in {}", logs.display()));
-    say(&last_line(&tally, failed, allowed)?);
-    Ok(())
+/// The result of all steps.
+pub(super) struct Outcome {
+    /// The names of the steps that failed or could not run.
+    pub(super) failed: Vec<String>,
+    tally: Tally,
 }
 
-/// Returns the counts, as an error if the run has failed.
-fn last_line(
-    tally: &Tally,
-    mut failed: Vec<String>,
-    allowed: Option<&[String]>,
-) -> Result<String, String> {
-    let forbidden = allowed
-        .into_iter()
-        .flat_map(|allowed| tally.skips_except(allowed));
-    failed.extend(forbidden.map(|skip| format!("a skip that is not allowed ({skip})")));
-    match failed.is_empty() {
-        true => Ok(tally.to_string()),
-        false => Err(format!("failed: {}; {tally}", failed.join(", "))),
-    }
-}
-
-/// Runs one step and prints its result.
-fn perform(step: &Step, place: &str, log: &Path) -> Result<Ended, String> {
+/// Runs all steps, also after a failure, so that one run shows all failures.
+pub(super) fn run(steps: &[Step], logs: &Path) -> Result<Outcome, String> {
+    fs::create_dir_all(logs).map_err(|error| format!("{}: {error}", logs.display()))?;
     let began = Instant::now();
-    let progress = format!("{place} {}", step.name);
-    say(&format!("{progress} ..."));
-    let ok = execute(step, log).map_err(|error| format!("{}: {error}", step.program.display()))?;
-    let took = began.elapsed();
-    let seconds = took.as_secs();
-    let text = std::fs::read(log).unwrap_or_default();
-    let text = String::from_utf8_lossy(&text);
-    let how = match (ok, text.lines().filter_map(skip).count()) {
+    let mut left: Vec<&Step> = steps.iter().collect();
+    let (mut running, mut ended) = (Vec::<&Step>::new(), Vec::<(&Step, Ended)>::new());
+    let (tx, rx) = mpsc::channel();
+    std::thread::scope(|scope| {
+        while ended.len() < steps.len() {
+            while let Some(index) = next(&left, &running) {
+                let step = left.remove(index);
+                let is_broken = |(other, end): &&(&Step, Ended)| {
+                    !end.ok && step.needs.contains(&other.name.as_str())
+                };
+                let broken = ended.iter().find(is_broken).map(|(other, _)| *other);
+                running.push(step);
+                let tx = tx.clone();
+                scope.spawn(move || tx.send((step, perform(step, broken, logs))).ok());
+            }
+            let (step, end) = rx.recv().expect("this thread keeps a sender");
+            running.retain(|other| other.name != step.name);
+            let place = format!("[{}/{}]", ended.len() + 1, steps.len());
+            say(&report(&format!("{place} {}", step.name), &end));
+            ended.push((step, end));
+        }
+    });
+    say(&table(&ended, began.elapsed().as_secs()));
+    say(&format!("the logs are in {}", logs.display()));
+    let (mut failed, mut tally) = (Vec::new(), Tally::default());
+    for (step, end) in ended {
+        tally.add(&end.log, end.ok);
+        failed.extend((!end.ok).then(|| step.name.clone()));
+    }
+    Ok(Outcome { failed, tally })
+}
+
+/// Returns the first step whose needs have ended, and for which the running steps leave a place.
+fn next(left: &[&Step], running: &[&Step]) -> Option<usize> {
+    // The places that a step takes: one of 1 for computing, and some of 2 for waiting.
+    let places = |step: &Step| match step.kind {
+        Kind::Computes => (1, 0),
+        Kind::Waits => (0, 1),
+        Kind::WaitsWidely => (0, 2),
+        Kind::Alone => (1, 2),
+    };
+    left.iter().position(|step| {
+        let mut open = left.iter().chain(running);
+        let is_ready = !open.any(|other| step.needs.contains(&other.name.as_str()));
+        let taken = running.iter().chain([step]).map(|step| places(step));
+        let (computing, waiting) = taken.fold((0, 0), |sum, one| (sum.0 + one.0, sum.1 + one.1));
+        is_ready && computing <= 1 && waiting <= 2
+    })
+}
+
+impl Outcome {
+    /// Prints the counts, or returns them as an error. With a list of allowed skips, any other skip
+    /// fails the run.
+    pub(super) fn verdict(mut self, allowed: Option<&[String]>) -> Result<(), String> {
+        let tally = &self.tally;
+        let forbidden = allowed.into_iter().flat_map(|it| tally.skips_except(it));
+        let forbidden = forbidden.map(|skip| format!("a skip that is not allowed ({skip})"));
+        self.failed.extend(forbidden);
+        if !self.failed.is_empty() {
+            return Err(format!("failed: {}; {tally}", self.failed.join(", ")));
+        }
+        say(&tally.to_string());
+        Ok(())
+    }
+}
+
+/// Runs one step, unless a step that it needs is `broken`.
+fn perform(step: &Step, broken: Option<&Step>, logs: &Path) -> Ended {
+    let failed = |log| Ended {
+        log,
+        ..Ended::default()
+    };
+    if let Some(broken) = broken {
+        // The failed tests of an earlier log would hide the others from `--failed`.
+        fs::remove_file(step.log(logs)).ok();
+        return failed(format!("it did not run, because `{}` failed", broken.name));
+    }
+    say(&format!("{} ...", step.name));
+    let ended = execute(step, &step.log(logs));
+    ended.unwrap_or_else(|error| failed(format!("{}: {error}", step.program.display())))
+}
+
+fn execute(step: &Step, log: &Path) -> std::io::Result<Ended> {
+    let program = match step.program.to_str() {
+        // This program itself: `cargo xtask` would wait for a build, which may also replace the file.
+        Some("xtask") => PathBuf::from(format!("/proc/{}/exe", std::process::id())),
+        Some("steadfast") => target_dir().join("debug/steadfast"),
+        _ => step.program.clone(),
+    };
+    let niceness = if step.kind == Kind::Computes { 19 } else { 0 };
+    let mut command = Command::new("nice");
+    command.arg(format!("-n{niceness}")).arg(program);
+    command.args(&step.args).current_dir(root());
+    let began = Instant::now();
+    let command = write_into(&mut command, File::create(log)?)?;
+    let mut child = command.stdin(Stdio::null()).spawn()?;
+    // The kernel keeps the times of an ended process until it is reaped.
+    let unreaped = WaitIdOptions::EXITED | WaitIdOptions::NOWAIT;
+    waitid(WaitId::Pid(Pid::from_child(&child)), unreaped)?;
+    let cpu_s = cpu_with_children_ms(child.id())? / 1000;
+    Ok(Ended {
+        ok: child.wait()?.success(),
+        log: String::from_utf8_lossy(&fs::read(log)?).into_owned(),
+        wall_s: began.elapsed().as_secs(),
+        cpu_s,
+    })
+}
+
+/// Returns a step's result, with the lines of its log that matter.
+fn report(title: &str, end: &Ended) -> String {
+    let lines: Vec<&str> = end.log.lines().collect();
+    let how = match (end.ok, lines.iter().filter_map(|line| skip(line)).count()) {
         (true, 0) => "ok".to_owned(),
         (true, skips) => format!("{skips} skipped"),
         (false, _) => "FAILED".to_owned(),
     };
-    let mut told = vec![format!("{progress}: {how} ({seconds} s)")];
-    let lines: Vec<&str> = text.lines().collect();
+    let (wall, cpu) = (end.wall_s, end.cpu_s);
+    let mut shown = vec![format!("{title}: {how} ({wall} s, {cpu} s of CPU)")];
     let notable = lines.iter().filter(|line| is_notable(line));
-    told.extend(notable.map(ToString::to_string));
-    if !ok {
-        let names = lines.iter().filter(|line| line.ends_with("... FAILED"));
-        told.extend(names.map(ToString::to_string));
+    shown.extend(notable.map(ToString::to_string));
+    if !end.ok {
         let last = &lines[lines.len().saturating_sub(SHOWN_LINES)..];
-        told.extend(last.iter().map(ToString::to_string));
+        shown.extend(last.iter().map(ToString::to_string));
+        let tests = nextest::failed_tests(&end.log).into_iter();
+        shown.extend(tests.map(|test| format!("FAILED {test}")));
     }
-    // Printed with one call, so that no output of another step comes between.
-    say(&told.join("\n"));
-    Ok(Ended {
-        ok,
-        log: text.into_owned(),
-        took,
-    })
+    shown.join("\n")
 }
 
 /// Formats the steps and their times, the slowest first.
-fn slowest_first(mut times: Vec<(&str, Duration)>) -> String {
-    times.sort_by_key(|(_, took)| std::cmp::Reverse(*took));
-    let line = |(name, took): (&str, Duration)| format!("{:>6} s  {name}", took.as_secs());
-    times.into_iter().map(line).collect::<Vec<_>>().join("\n")
-}
-
-fn execute(step: &Step, log: &Path) -> std::io::Result<bool> {
-    let mut command = Command::new(&step.program);
-    command.args(&step.args).current_dir(root());
-    let command = write_into(&mut command, File::create(log)?)?;
-    let status = command.stdin(Stdio::null()).status()?;
-    Ok(status.success())
+fn table(ended: &[(&Step, Ended)], wall_s: u64) -> String {
+    let row = |(step, end): &(&Step, Ended)| (end.wall_s, end.cpu_s, step.name.clone());
+    let mut rows: Vec<_> = ended.iter().map(row).collect();
+    rows.sort_by(|one, other| other.cmp(one));
+    let cpu_s = rows.iter().map(|row| row.1).sum();
+    rows.push((wall_s, cpu_s, "the whole run".to_owned()));
+    let line = |(wall, cpu, name)| format!("\n{wall:>6} {cpu:>6}  {name}");
+    "wall s  CPU s".to_owned() + &rows.into_iter().map(line).collect::<String>()
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::steps::step::step;
 
-    #[test]
-    fn a_skip_fails_the_run_only_if_a_list_lacks_it() {
-        let mut tally = Tally::default();
-        tally.add("SKIPPED power cuts: no root", true);
-        let counts = "0 passed, 0 failed, 1 skipped";
-        let line = |allowed: Option<&[String]>| last_line(&tally, Vec::new(), allowed);
-        assert_eq!(line(None).as_deref(), Ok(counts));
-        assert_eq!(line(Some(&["power".to_owned()])).as_deref(), Ok(counts));
-        let failed = line(Some(&[])).expect_err("no skip is allowed");
-        assert!(
-            failed.contains("power cuts") && failed.ends_with(counts),
-            "{failed}"
-        );
-    }
-
-    #[test]
-    fn the_path_of_a_program_may_contain_a_space() {
-        let folder = tempfile::tempdir().expect("a folder");
-        let program = folder.path().join("a shell");
-        std::os::unix::fs::symlink("/bin/sh", &program).expect("a link");
-        let steps = [program_step("shell", &program, "-c true")];
-        assert_eq!(run(&steps, folder.path(), None), Ok(()));
-    }
-
-    #[test]
-    fn a_selected_step_runs_only_beside_its_own_partner() {
-        let beside = |names: [&str; 2]| {
-            let steps = vec![
-                step("build", "true"),
-                step("one", "true"),
-                step("two", "true").beside(),
-            ];
-            select(steps, &names.map(str::to_owned)).map(|steps| (steps.len(), steps[1].beside))
-        };
-        assert_eq!(beside(["one", "two"]), Ok((2, true)));
-        assert_eq!(beside(["build", "two"]), Ok((2, false)));
-        assert!(beside(["one", "three"]).is_err());
-    }
-
-    #[test]
-    fn the_slowest_step_is_at_the_top_of_the_table() {
-        let times = [("fast", 2), ("slow", 300), ("even", 40)];
-        let times = times.map(|(name, seconds)| (name, Duration::from_secs(seconds)));
-        let table = slowest_first(times.to_vec());
-        assert_eq!(table, "   300 s  slow\n    40 s  even\n     2 s  fast");
-    }
-
-    /// Creates the file `own`. Succeeds if the file `other` exists within ten seconds.
-    fn meets(folder: &Path, own: &str, other: &str) -> Step {
-        let script = format!(
-            "touch {own}; for i in $(seq 1000); do test -e {other} && exit 0; sleep 0.01; done; exit 1",
-            own = folder.join(own).display(),
-            other = folder.join(other).display(),
-        );
+    fn shell(kind: Kind, name: &str, script: &str) -> Step {
         Step {
-            args: vec!["-c".to_owned(), script],
-            ..step(own, "sh")
+            args: vec!["-c".to_owned(), script.to_owned()],
+            ..step(kind, name, "sh")
         }
     }
 
     #[test]
-    fn steps_beside_each_other_run_at_once_and_a_failure_stops_none() {
+    fn a_skip_fails_the_run_only_if_a_list_lacks_it() {
         let folder = tempfile::tempdir().expect("a folder");
-        let here = folder.path();
-        let pair = [
-            meets(here, "one", "two"),
-            meets(here, "two", "one").beside(),
-        ];
-        assert_eq!(run(&pair, here, None), Ok(()));
-        let last = format!("touch {}", here.join("last").display());
+        let steps = [shell(Kind::Waits, "cuts", "echo SKIP''PED power: no root")];
+        let verdict = |allowed| run(&steps, folder.path())?.verdict(allowed);
+        assert_eq!(verdict(None), Ok(()));
+        let power = ["power".to_owned()];
+        assert_eq!(verdict(Some(&power)), Ok(()));
+        let failed = verdict(Some(&[])).expect_err("no skip is allowed");
+        assert!(failed.ends_with("no root); 0 passed, 0 failed, 1 skipped"));
+    }
+
+    #[test]
+    fn one_step_computes_beside_two_that_wait() {
+        use Kind::{Alone, Computes, Waits, WaitsWidely};
+        let fits = |running: &[Kind], kind| {
+            let running: Vec<Step> = running.iter().map(|kind| step(*kind, "a", "")).collect();
+            next(&[&step(kind, "b", "")], &Vec::from_iter(&running)).is_some()
+        };
+        assert!(fits(&[Waits, Waits], Computes) && fits(&[Computes, Waits], Waits));
+        assert!(fits(&[Computes], WaitsWidely) && fits(&[], Alone));
+        assert!(!fits(&[Computes], Computes) && !fits(&[Waits, Waits], Waits));
+        assert!(!fits(&[Waits], WaitsWidely) && !fits(&[Computes], Alone));
+    }
+
+    #[test]
+    fn a_failure_stops_only_the_steps_that_need_it() {
+        let folder = tempfile::tempdir().expect("a folder");
+        let path = |name| folder.path().join(name);
+        let touch = |name| format!("touch {}", path(name).display());
         let steps = [
-            step("first", "false"),
-            step("second", "false").beside(),
-            step("last", &last),
+            step(Kind::Computes, "build", "false"),
+            shell(Kind::Waits, "test", &touch("test")).after(&["build"]),
+            shell(Kind::Computes, "lint", &touch("lint")),
         ];
-        let failed = run(&steps, here, None).expect_err("two steps fail");
-        assert!(failed.starts_with("failed: first, second; "), "{failed}");
-        assert!(here.join("last").exists());
+        let outcome = run(&steps, folder.path()).expect("a run");
+        assert_eq!(outcome.failed, ["build", "test"]);
+        assert!(path("lint").exists() && !path("test").exists());
+    }
+
+    #[test]
+    fn the_cpu_time_of_a_step_includes_its_children() {
+        let folder = tempfile::tempdir().expect("a folder");
+        // The kernel ends the inner shell after two seconds of CPU time.
+        let script = "sh -c 'ulimit -t 2; while :; do :; done'; true";
+        let end = perform(&shell(Kind::Waits, "spin", script), None, folder.path());
+        assert!(end.ok && end.cpu_s >= 1, "{}", end.log);
     }
 }

@@ -1,6 +1,7 @@
 //! Counts what passed, what failed and what did not run.
 
 use crate::jepsen::SKIPPED;
+use crate::nextest::is_summary;
 use std::fmt;
 
 /// Begins a line that names a recorded case or a lockstep case which was played again.
@@ -63,7 +64,7 @@ pub(super) fn is_notable(line: &str) -> bool {
 /// Adds up the numbers before a word in the results of tests. Returns `None` without such results.
 fn sum(log: &str, word: &str) -> Option<usize> {
     log.lines()
-        .filter(|line| line.starts_with("test result:"))
+        .filter(|line| line.starts_with("test result:") || is_summary(line))
         .filter_map(|line| {
             line.split_once(word)?
                 .0
@@ -90,6 +91,9 @@ mod tests {
         let log = "test result: ok. 3 passed; 0 failed; 1 ignored\nnoise\n\
                    test result: FAILED. 1 passed; 2 failed; 0 ignored";
         assert_eq!(counted(log, false), "4 passed, 2 failed, 1 skipped");
+        let log =
+            "    test result: ok. 1 passed\n     Summary [ 9s] 7 tests run: 5 passed, 2 failed";
+        assert_eq!(counted(log, false), "5 passed, 2 failed, 0 skipped");
     }
 
     #[test]

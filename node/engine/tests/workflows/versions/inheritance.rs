@@ -2,8 +2,8 @@
 
 use super::overrides::pinned;
 use super::{AUTO, PINNED, completion, queue};
-use crate::story::{command, complete_workflow};
-use crate::world::World;
+use crate::workflows::story::{command, complete_workflow};
+use crate::workflows::world::World;
 use steadfast_engine::routing::VersionOverride;
 use steadfast_proto::temporal::command::v1::command::Attributes;
 use steadfast_proto::temporal::command::v1::{

@@ -1,8 +1,8 @@
 //! Versioning overrides of starts, of running workflows and after resets.
 
 use super::{AUTO, PINNED, activity, completion, options, sticky, version};
-use crate::story::{complete_workflow, start_request};
-use crate::world::World;
+use crate::workflows::story::{complete_workflow, start_request};
+use crate::workflows::world::World;
 use prost_types::FieldMask;
 use steadfast_engine::deployment::version_status;
 use steadfast_engine::routing::VersionOverride;

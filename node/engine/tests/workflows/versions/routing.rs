@@ -2,8 +2,8 @@
 
 use super::overrides::pinned;
 use super::{AUTO, PINNED, activity, completion, poller, sticky, version};
-use crate::story::{complete_workflow, start_request, workflow_queue};
-use crate::world::World;
+use crate::workflows::story::{complete_workflow, start_request, workflow_queue};
+use crate::workflows::world::World;
 use steadfast_engine::effect::Effect;
 use steadfast_engine::id::TaskKind;
 use steadfast_engine::read::queue::{backlog, list_backlog};

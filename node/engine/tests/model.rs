@@ -7,8 +7,6 @@
 //! `cargo xtask model-check --mutations N --seed S` runs more mutations than the default here. With
 //! `--walk W` it repeats a single walk.
 
-#![cfg(test)]
-
 mod activities;
 mod batch;
 mod callbacks;
@@ -19,13 +17,9 @@ mod deployments;
 mod details;
 mod each_step;
 mod kinds;
-#[path = "../workflows/memory.rs"]
-mod memory;
 mod mutations;
 mod nexus;
 mod nexus_executions;
-#[path = "../workflows/restore.rs"]
-mod restore;
 mod schedules;
 mod settings;
 mod stored;
@@ -34,6 +28,8 @@ mod versions;
 mod walk;
 mod walk_updates;
 
+use crate::workflows::memory;
+use crate::workflows::restore;
 use counts::{COUNT_MIN, Counts};
 use mimalloc::MiMalloc;
 use std::sync::Mutex;

@@ -19,7 +19,7 @@ mod update;
 mod workflow;
 mod workflow_task;
 
-use crate::world::World;
+use crate::workflows::world::World;
 use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write;

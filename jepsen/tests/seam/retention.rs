@@ -1,11 +1,11 @@
 //! A steady load over eight retention periods, with clocks that jump.
 
-use crate::HOUR;
-use crate::worker::{Client, history};
+use crate::seam::HOUR;
+use crate::seam::worker::{Client, history};
 use std::time::Duration;
-use steadfast::entropy::{Entropy, SeededEntropy};
-use steadfast::sizes::Sizes;
 use steadfast_jepsen::simulation::{self, Cluster, Recording, Trace};
+use steadfast_server::entropy::{Entropy, SeededEntropy};
+use steadfast_server::sizes::Sizes;
 use tokio::time::sleep;
 
 const PERIODS: usize = 8;

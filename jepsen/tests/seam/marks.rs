@@ -1,7 +1,7 @@
 //! Marks: a restart replays the log after the last mark.
 
-use crate::worker::Client;
-use crate::{start_three_nodes, trace_of};
+use crate::seam::worker::Client;
+use crate::seam::{start_three_nodes, trace_of};
 use std::time::Duration;
 use steadfast_jepsen::simulation::Trace;
 use tokio::time::sleep;

@@ -1,17 +1,17 @@
 //! Safety: replicas with different states, a full disk, an orderly stop.
 
-use crate::worker::{Client, event_types, history};
-use crate::{assert_equal_replicas, has_events, start_three_nodes, trace_of};
+use crate::seam::worker::{Client, event_types, history};
+use crate::seam::{assert_equal_replicas, has_events, start_three_nodes, trace_of};
 use std::time::Duration;
-use steadfast::shard::{Class, Shard, Unavailable};
-use steadfast::sizes::Sizes;
-use steadfast::telemetry::Page;
 use steadfast_engine::id::{ExecutionKind, NamespaceNumber};
 use steadfast_engine::read::namespace;
 use steadfast_engine::tables::keys::{prefix_end, visibility_prefix};
 use steadfast_engine::{Mutation, Tables};
 use steadfast_jepsen::simulation::{Cluster, Trace, eventually};
 use steadfast_proto::temporal::enums::v1::EventType;
+use steadfast_server::shard::{Class, Shard, Unavailable};
+use steadfast_server::sizes::Sizes;
+use steadfast_server::telemetry::Page;
 use steadfast_storage::disk::CrashLoss;
 use tokio::time::sleep;
 

@@ -3,15 +3,9 @@
 //! Time, disks, network and randomness all come from the seed. The trace contains each message
 //! between nodes, disk call, applied mutation and fired timer.
 
-#![expect(clippy::unwrap_used, reason = "a test that fails panics")]
-
-#[path = "seam/marks.rs"]
 mod marks;
-#[path = "seam/retention.rs"]
 mod retention;
-#[path = "seam/safety.rs"]
 mod safety;
-#[path = "seam/worker.rs"]
 mod worker;
 
 use std::future::Future;
@@ -112,7 +106,7 @@ fn assert_equal_replicas(cluster: &Cluster) {
         histories.windows(2).all(|two| two[0] == two[1]),
         "histories differ"
     );
-    let digest = |shard: &steadfast::shard::Shard| *shard.store().newest_digest().borrow();
+    let digest = |shard: &steadfast_server::shard::Shard| *shard.store().newest_digest().borrow();
     let digests: Vec<_> = all.iter().map(digest).collect();
     assert!(digests[0].is_some(), "no mark was made");
     assert!(

@@ -4,7 +4,6 @@ use prost::Message;
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
-use steadfast::shard::{Class, Poll, Polled, Shard, View};
 use steadfast_engine::effect::AssignedTask;
 use steadfast_engine::id::{NamespaceNumber, QueueKey, TaskKind, WorkerVersion};
 use steadfast_engine::mutation::{ActivityTarget, TaskToken};
@@ -24,6 +23,8 @@ use steadfast_proto::temporal::enums::v1::{CommandType, EventType, TaskQueueKind
 use steadfast_proto::temporal::history::v1::History;
 use steadfast_proto::temporal::taskqueue::v1::TaskQueue;
 use steadfast_proto::temporal::workflowservice::v1 as wire;
+use steadfast_server::leader::Polled;
+use steadfast_server::shard::{Class, Poll, Shard, View};
 use tokio::time::{Instant, sleep};
 
 /// How long an activity runs.

@@ -1,0 +1,8 @@
+//! Tests of simulated clusters, and of the programs that break real ones.
+
+#![cfg(test)]
+
+mod long_profile;
+mod machine;
+mod seam;
+mod simulation;

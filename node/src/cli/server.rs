@@ -295,6 +295,11 @@ pub(super) fn run_with(args: ServerArgs, more: MoreArgs) -> Result<(), Failure> 
         ],
     };
     files.warn_of_certificates();
+    #[cfg(not(tokio_unstable))]
+    tracing::warn!(
+        "this program was built without tokio's flag, so it needs more CPU; install it again with \
+         RUSTFLAGS=\"--cfg tokio_unstable\""
+    );
     let open = args.open_addresses();
     if let (Some(exposure), false) = (security::exposure(&files.security), open.is_empty()) {
         tracing::warn!(

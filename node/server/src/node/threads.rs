@@ -58,10 +58,6 @@ pub(super) fn run_keeper(
 }
 
 /// Starts a runtime with this many threads.
-#[allow(
-    unexpected_cfgs,
-    reason = "the flag of tokio, which `.cargo/config.toml` sets"
-)]
 pub fn runtime(name: &str, threads: usize) -> io::Result<Runtime> {
     let mut builder = Builder::new_multi_thread();
     // Runs tasks in the order in which they were woken. Otherwise a connection runs after each

@@ -10,8 +10,6 @@ pub mod codec;
 pub mod converter;
 mod definition;
 mod duration;
-// Public for the tests of this crate. Users need only what `workflow` exports.
-#[doc(hidden)]
 pub mod executor;
 pub mod failure;
 mod history;

@@ -3,7 +3,8 @@
 
 mod nexus_rules;
 #[path = "parsers/targets.rs"]
-pub mod targets;
+#[expect(unreachable_pub, reason = "the fuzzer's crate exports them")]
+mod targets;
 
 use rand::rngs::StdRng;
 use rand::seq::IndexedRandom;

@@ -193,7 +193,9 @@ fn build_go(sources: &Path, folder: &Path, name: &str) -> Result<PathBuf, String
     say(&format!("building the Go program `{name}` ..."));
     let built = own.join(name);
     let mut build = go(program);
-    build.args(["build", "-o"]).arg(&built);
+    // Debug information only makes the build longer.
+    build.args(["build", "-gcflags=all=-dwarf=false", "-ldflags=-w", "-o"]);
+    build.arg(&built);
     finish("go build", &mut build)?;
     Ok(built)
 }

@@ -1,6 +1,8 @@
 // Connects the official Java SDK as the TEMPORAL_* variables say, and runs one workflow.
 // Prints `RESULT text`, or `FAILED` with the SDK's error and its causes.
 
+import io.grpc.ConnectivityState;
+import io.grpc.ManagedChannel;
 import io.temporal.activity.ActivityInterface;
 import io.temporal.activity.ActivityOptions;
 import io.temporal.client.WorkflowClient;
@@ -14,6 +16,7 @@ import io.temporal.workflow.Workflow;
 import io.temporal.workflow.WorkflowInterface;
 import io.temporal.workflow.WorkflowMethod;
 import java.time.Duration;
+import java.util.Set;
 import java.util.UUID;
 
 public final class Connect {
@@ -48,9 +51,19 @@ public final class Connect {
     ClientConfigProfile profile = ClientConfigProfile.load();
     WorkflowServiceStubs service =
         WorkflowServiceStubs.newServiceStubs(profile.toWorkflowServiceStubsOptions());
+    awaitConnection(service.getRawChannel());
     // A single attempt. Other calls retry a failed handshake for a minute.
     service.healthCheck();
     return runHello(WorkflowClient.newInstance(service, profile.toWorkflowClientOptions()));
+  }
+
+  // The first connection loads many classes. That must not spend the deadline of the health check.
+  private static void awaitConnection(ManagedChannel channel) throws InterruptedException {
+    Set<ConnectivityState> ends =
+        Set.of(ConnectivityState.READY, ConnectivityState.TRANSIENT_FAILURE);
+    while (!ends.contains(channel.getState(true))) {
+      Thread.sleep(10);
+    }
   }
 
   static String runHello(WorkflowClient client) {

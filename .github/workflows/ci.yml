@@ -38,6 +38,9 @@ jobs:
       - name: Install the fuzzer
         if: inputs.long-step == 'fuzzing'
         run: cargo install --locked cargo-fuzz
+      - name: Install cargo-semver-checks
+        if: inputs.long-step == 'interface of the SDK'
+        run: cargo install --locked cargo-semver-checks@0.51.0
       # Faults of networks and disks need root.
       - name: Run .ci/run
         env:

@@ -2,7 +2,7 @@
 
 use crate::bench::Cluster;
 use crate::jepsen::SKIPPED;
-use crate::program::{cargo, run_command};
+use crate::program::{build, run_command};
 use crate::temporal::DevServer;
 use crate::{root, say, sdks, target_dir};
 use std::fs;
@@ -53,7 +53,9 @@ pub(crate) struct LockstepArgs {
 
 /// Installs, builds and plays. Returns the tester's verdict, so that its counts are the last line.
 pub(crate) fn run(args: &LockstepArgs) -> Result<ExitCode, String> {
-    sdks::install()?;
+    if !args.no_build {
+        sdks::install()?;
+    }
     run_command(python("test_known.py"), "the tests of the rules failed")?;
     let temporal = target_dir().join("sdk/temporal/bin/temporal");
     if !temporal.exists() {
@@ -66,7 +68,7 @@ pub(crate) fn run(args: &LockstepArgs) -> Result<ExitCode, String> {
     }
     let given = std::env::var_os("STEADFAST_BIN").map(PathBuf::from);
     if given.is_none() && !args.no_build {
-        cargo("build --quiet --locked -p steadfast")?;
+        build()?;
     }
     let left =
         start_temporal(&temporal).map_err(|error| format!("the Temporal server: {error}"))?;

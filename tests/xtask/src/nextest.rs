@@ -122,7 +122,7 @@ pub(crate) fn failed_tests(log: &str) -> Vec<String> {
     // indented by four spaces.
     let name = |line: &str| {
         let (status, rest) = line.split_once(" [")?;
-        let is_status = status.len() == 12 && status.trim().chars().all(char::is_uppercase);
+        let is_status = status.len() == 12 && !status.contains(char::is_lowercase);
         is_status.then(|| rest.rsplit(' ').next().map(str::to_owned))?
     };
     end.filter_map(name).collect()
@@ -150,7 +150,7 @@ mod tests {
         let log = "        PASS [   0.1s] (1/3) one a::passes\n\
                    \x20    Summary [   9.0s] 3 tests run: 1 passed, 1 failed, 1 timed out, 0 skipped\n\
                    \x20       FAIL [   0.2s] (2/3) one a::fails\n    left: [1, 2]\n\
-                   \x20    TIMEOUT [   9.0s] (3/3) one::two b::hangs\nerror: test run failed";
+                   \x20FAIL + LEAK [   9.0s] (3/3) one::two b::hangs\nerror: test run failed";
         assert_eq!(failed_tests(log), ["a::fails", "b::hangs"]);
     }
 }

@@ -6,7 +6,7 @@ use crate::event::Attributes;
 use crate::id::ExecutionKind;
 use crate::outgoing::CallbackToken;
 use crate::reply::Fault;
-use crate::tables::{KEY_BYTES_MAX, Record, Run, Tables, keys, wrong_record};
+use crate::tables::{KEY_BYTES_MAX, NexusOutcome, Record, Run, Tables, keys, wrong_record};
 use crate::time::Timestamp;
 use steadfast_proto::temporal::enums::v1::NexusOperationExecutionStatus as Status;
 use steadfast_proto::temporal::history::v1::HistoryEvent;
@@ -14,11 +14,16 @@ use steadfast_proto::temporal::history::v1::HistoryEvent;
 /// Limits the transactions that are read at once. The end is nearly always in the newest ones.
 const PAGE_BATCHES: usize = 16;
 
-/// Returns whether the operation has got its handler's outcome at `since` or later. A time-out or
-/// the end of the caller does not count.
+/// The request id of an operation, and the message of its failure.
+type End<'a> = (&'a str, Option<&'a str>);
+
+/// Returns whether the operation has got its handler's outcome at `since` or later: a result, or the
+/// failure with this message. A time-out, a failed start or the end of the caller does not count.
+/// It may read a whole history, so it belongs on a reader's thread.
 pub fn has_arrived(
     tables: &dyn Tables,
     token: &CallbackToken,
+    failure: Option<&str>,
     since: Timestamp,
 ) -> Result<bool, Fault> {
     // The token comes from outside.
@@ -29,7 +34,12 @@ pub fn has_arrived(
         let outcomes = [Status::Completed, Status::Failed, Status::Canceled].map(i32::from);
         let found = nexus_execution::find(tables, &token.run)?;
         return Ok(found.is_some_and(|run| {
+            let stored = match &run.outcome {
+                Some(NexusOutcome::Failure(stored)) => Some(stored.message.as_str()),
+                Some(NexusOutcome::Result(_)) | None => None,
+            };
             run.operation.request_id == token.request_id
+                && stored == failure
                 && run.closed_at >= Some(since)
                 && outcomes.contains(&run.status)
         }));
@@ -38,7 +48,7 @@ pub fn has_arrived(
     let current = target::current_run(tables, token.run.namespace, &token.run.id)?;
     let current = current.filter(|current| current.run != token.run);
     for run in target::run(tables, &token.run)?.iter().chain(&current) {
-        if run_has_end(tables, run, &token.request_id, since)? {
+        if run_has_end(tables, run, (&token.request_id, failure), since)? {
             return Ok(true);
         }
     }
@@ -49,12 +59,12 @@ pub fn has_arrived(
 fn run_has_end(
     tables: &dyn Tables,
     run: &Run,
-    request_id: &str,
+    end: End<'_>,
     since: Timestamp,
 ) -> Result<bool, Fault> {
     let is_recent =
         |event: &HistoryEvent| event.event_time.as_ref().map(Timestamp::from_proto) >= Some(since);
-    let is_end = |event: &HistoryEvent| is_recent(event) && ended_by(event) == Some(request_id);
+    let is_end = |event: &HistoryEvent| is_recent(event) && ended_by(event) == Some(end);
     let prefix = keys::buffered_prefix(&run.run);
     let count = usize::try_from(run.buffered_count).unwrap_or(usize::MAX);
     for (_, record) in tables.scan(&prefix, &keys::prefix_end(&prefix), count, false)? {
@@ -78,12 +88,14 @@ fn run_has_end(
     Ok(false)
 }
 
-/// Returns the request id of the operation whose handler's outcome this event records.
-fn ended_by(event: &HistoryEvent) -> Option<&str> {
-    match event.attributes.as_ref()? {
-        Attributes::NexusOperationCompletedEventAttributes(end) => Some(&end.request_id),
-        Attributes::NexusOperationFailedEventAttributes(end) => Some(&end.request_id),
-        Attributes::NexusOperationCanceledEventAttributes(end) => Some(&end.request_id),
-        _ => None,
-    }
+/// Returns the end of an operation that this event records.
+fn ended_by(event: &HistoryEvent) -> Option<End<'_>> {
+    let (request_id, failure) = match event.attributes.as_ref()? {
+        Attributes::NexusOperationCompletedEventAttributes(end) => (&end.request_id, &None),
+        Attributes::NexusOperationFailedEventAttributes(end) => (&end.request_id, &end.failure),
+        Attributes::NexusOperationCanceledEventAttributes(end) => (&end.request_id, &end.failure),
+        _ => return None,
+    };
+    let cause = failure.as_ref().and_then(|wrapped| wrapped.cause.as_ref());
+    Some((request_id, cause.map(|cause| cause.message.as_str())))
 }

@@ -7,11 +7,13 @@ use std::sync::Arc;
 use steadfast_engine::nexus::endpoint::{self, ENDPOINTS_MAX};
 use steadfast_engine::outgoing::{self, CallbackToken, Completion, CompletionOutcome, ReadyCall};
 use steadfast_engine::proto::Proto;
+use steadfast_engine::read::completion::has_arrived;
 use steadfast_engine::tables::{NexusEndpointName, keys};
-use steadfast_engine::{Mutation, Record, Refusal, Reply};
+use steadfast_engine::{Mutation, Record, Refusal, Reply, Timestamp};
 use steadfast_proto::temporal::command::v1::command::Attributes;
 use steadfast_proto::temporal::command::v1::{Command, ScheduleNexusOperationCommandAttributes};
 use steadfast_proto::temporal::enums::v1::{CommandType, EventType};
+use steadfast_proto::temporal::failure::v1::Failure;
 use steadfast_proto::temporal::nexus::v1::endpoint_target::{Variant, Worker};
 use steadfast_proto::temporal::nexus::v1::{EndpointSpec, EndpointTarget};
 
@@ -140,4 +142,29 @@ fn a_restored_cluster_keeps_endpoints_calls_and_callback_tokens() {
     assert_eq!((calls.len(), ready_calls(&world)), (1, calls));
     world.call(completion).unwrap();
     assert_eq!(world.count("main", EventType::NexusOperationCompleted), 1);
+}
+
+#[test]
+fn only_the_outcome_that_ended_an_operation_has_arrived() {
+    let mut world = world_with(vec![operation(0)]);
+    let Mutation::CompleteNexusOperation {
+        token,
+        mut completion,
+    } = completion(&world)
+    else {
+        panic!("a completion")
+    };
+    let arrived =
+        |world: &World, failure| has_arrived(&world.memory, &token, failure, Timestamp(0)).unwrap();
+    assert!(!arrived(&world, Some("sold out")));
+    completion.outcome = CompletionOutcome::Failed(Proto(Failure {
+        message: "sold out".to_owned(),
+        ..Default::default()
+    }));
+    let token = token.clone();
+    world
+        .call(Mutation::CompleteNexusOperation { token, completion })
+        .unwrap();
+    let found = [Some("sold out"), Some("another"), None].map(|it| arrived(&world, it));
+    assert_eq!(found, [true, false, false]);
 }

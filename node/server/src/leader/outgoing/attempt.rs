@@ -3,13 +3,14 @@
 use super::{PAUSE, outcome};
 use crate::leader::nexus_tasks::{NoAnswer, Offered, Receipt};
 use crate::leader::{Leader, LeaderDuties};
+use crate::readers::Lane;
 use crate::shard::{Class, Core, Office, Unavailable};
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::time::Duration;
 use steadfast_engine::id::{QueueKey, TaskKind};
 use steadfast_engine::outgoing::{
     self, CALLBACK_TOKEN_HEADER, Call, CallKind, CallOutcome, CallRequest, CallbackToken,
-    Completion, ReadyCall, SYSTEM_CALLBACK_URL, Target,
+    Completion, CompletionOutcome, ReadyCall, SYSTEM_CALLBACK_URL, Target,
 };
 use steadfast_engine::read::completion::has_arrived;
 use steadfast_engine::read::namespace;
@@ -233,14 +234,25 @@ impl Attempt<'_> {
         // The completion and the callback's outcome are two log entries. If a leader is lost between
         // them, the next one repeats the completion, and finds no operation.
         let (operation, closed_at) = (token.clone(), completion.close_time);
-        let is_repeated = || {
-            let read = |since| has_arrived(&self.core.view(), &operation, since);
-            closed_at.is_some_and(|since| read(since).unwrap_or(false))
+        let failure = match &completion.outcome {
+            CompletionOutcome::Succeeded(_) => None,
+            CompletionOutcome::Failed(failure) | CompletionOutcome::Canceled(failure) => {
+                Some(failure.message.clone())
+            }
         };
         let mutation = Mutation::CompleteNexusOperation { token, completion };
-        match self.propose(mutation).await? {
+        let reply = self.propose(mutation).await?;
+        if let (Err(Refusal::NotFound(_)), Some(since)) = (&reply, closed_at) {
+            let view = self.core.view();
+            let read = move || has_arrived(&view, &operation, failure.as_deref(), since);
+            let has_arrived = self.core.readers.slice(Lane::Long, read).await.ok()?;
+            // A caller that cannot be read has not shown that it got the outcome.
+            if has_arrived.unwrap_or(false) {
+                return Some(CallOutcome::Accepted);
+            }
+        }
+        match reply {
             Ok(_) => Some(CallOutcome::Accepted),
-            Err(Refusal::NotFound(_)) if is_repeated() => Some(CallOutcome::Accepted),
             Err(refusal @ (Refusal::NotFound(_) | Refusal::NamespaceNotFound(_))) => {
                 refused("NOT_FOUND", &refusal.to_string())
             }

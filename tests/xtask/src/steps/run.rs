@@ -189,9 +189,12 @@ mod tests {
 
     #[test]
     fn a_skip_fails_the_run_only_if_a_list_lacks_it() {
-        let folder = tempfile::tempdir().expect("a folder");
-        let steps = [shell(Kind::Waits, "cuts", "echo SKIP''PED power: no root")];
-        let verdict = |allowed| run(&steps, folder.path())?.verdict(allowed);
+        // No step runs here, because its printed skip would count as a skip of this test.
+        let verdict = |allowed| {
+            let (mut tally, failed) = (Tally::default(), Vec::new());
+            tally.add("SKIPPED power: no root", true);
+            Outcome { failed, tally }.verdict(allowed)
+        };
         assert_eq!(verdict(None), Ok(()));
         let power = ["power".to_owned()];
         assert_eq!(verdict(Some(&power)), Ok(()));

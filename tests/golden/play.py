@@ -71,10 +71,6 @@ class ActivityPolls:
 
 activity_polls = contextvars.ContextVar[ActivityPolls]("activity_polls")
 
-# The updates that one try of a scenario rejected by hand. A rejection leaves no record. If a kill
-# takes its answer, the repeated call is a new update, and such a scenario does not poll for it.
-rejections = contextvars.ContextVar[list[str]]("rejections")
-
 # Calls that a repetition finds done: their effect is there, and its answer said nothing.
 DONE_BEFORE = ("respond_", "terminate_")
 
@@ -86,8 +82,6 @@ async def repeated_call(
     limit = timeout.total_seconds() if timeout else 20
     end = time.monotonic() + limit
     repeated = False
-    if rpc == "respond_workflow_task_completed":
-        rejections.get([]).extend(it.id for it in req.messages if it.body.type_url.endswith(".Rejection"))
     while True:
         began = time.monotonic()
         try:
@@ -122,7 +116,6 @@ async def one(client: Client, name: str) -> None:
         last = attempt + 1 == TRIES
         polls = ActivityPolls()
         activity_polls.set(polls)
-        rejections.set([])
         try:
             text = await suite.play(client, name, LIMIT)
             if last or not polls.lost_attempt():
@@ -133,10 +126,8 @@ async def one(client: Client, name: str) -> None:
             # hand do so once.
             lost = LOST_TASK in str(err) or INTERRUPTED in str(err)
             lost = lost or (polls.broken and NO_ACTIVITY_TASK in str(err))
-            waits_for_update = "not finished after" in str(err) and "in update_workflow_execution" in str(err)
-            lost = lost or (waits_for_update and bool(rejections.get()))
             if lost and not last:
-                print(f"RETRIED histories/{name}: a kill lost a task or its answer", flush=True)
+                print(f"RETRIED histories/{name}: a kill lost or interrupted a task", flush=True)
                 continue
             print("FAIL {}\n  {}".format(name, str(err).replace("\n", "\n  ")), flush=True)
             return

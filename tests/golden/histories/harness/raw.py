@@ -18,6 +18,7 @@ import temporalio.api.update.v1 as upd
 import temporalio.api.workflowservice.v1 as ws
 from temporalio.service import RPCError
 
+from harness.commands import m_reject
 from harness.values import CLIENT_ID, WORKER_ID, Exec, dur, failure, payloads, secs
 
 if TYPE_CHECKING:
@@ -324,3 +325,16 @@ class Raw:
 
     async def update_admitted(self, run: Exec, update_id: str) -> None:
         await self.ctx.until(lambda: self.update_stage(run, update_id), f"update {update_id} admitted")
+
+    async def rejection(
+        self, run: Exec, update_id: str, sent: asyncio.Task[ws.UpdateWorkflowExecutionResponse], why: fail.Failure
+    ) -> ws.UpdateWorkflowExecutionResponse:
+        """The answer to an update that was rejected.
+
+        A rejection leaves no record. If a leader's death takes the answer, the repeated call is a new
+        update, which a worker rejects again."""
+        while not (await asyncio.wait([sent], timeout=0.5))[0]:
+            if await self.update_stage(run, update_id):
+                task = await self.poll()
+                await self.complete(task, messages=[m_reject(task.messages[0], why)])
+        return sent.result()

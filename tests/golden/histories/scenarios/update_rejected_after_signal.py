@@ -11,8 +11,9 @@ async def run(ctx: Ctx) -> Outcome:
     await raw.update_admitted(main, "no")
     await raw.signal(main, "wake")
     task = await raw.poll()
-    await raw.complete(task, messages=[m_reject(task.messages[0], failure("not allowed"))])
-    await sent
+    why = failure("not allowed")
+    await raw.complete(task, messages=[m_reject(task.messages[0], why)])
+    await raw.rejection(main, "no", sent, why)
     await raw.signal(main, "end")
     await raw.step(c_complete())
     return [("main", main)], {"message_event_id": task.messages[0].event_id}

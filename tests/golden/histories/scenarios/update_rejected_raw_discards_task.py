@@ -9,8 +9,9 @@ async def run(ctx: Ctx) -> Outcome:
     await raw.step()
     sent = raw.update(main, "no", "set", 1)
     task = await raw.poll()
-    answer = await raw.complete(task, messages=[m_reject(task.messages[0], failure("not allowed", "Denied"))])
-    outcome = (await sent).outcome.failure
+    why = failure("not allowed", "Denied")
+    answer = await raw.complete(task, messages=[m_reject(task.messages[0], why)])
+    outcome = (await raw.rejection(main, "no", sent, why)).outcome.failure
     events = len(await ctx.events(main))
     await raw.signal(main, "end")
     await raw.step(c_complete())

@@ -232,7 +232,7 @@ def no_poller_ever(c: Ctx) -> Observation:
 def before_first_task_completes_rides_on_it(c: Ctx) -> Observation:
     wid, tq, run = c.new()
     b = c.bg(ask, c, wid, query={"query_type": "q1", "query_args": payloads("a")})
-    c.sleep(0.5)
+    c.settle(0.5)
     t = c.poll_wft(tq)
     qs = {k: c.norm(v) for k, v in t.queries.items()}
     r = c.complete_obs(
@@ -255,7 +255,7 @@ def before_first_task_completes_rides_on_it(c: Ctx) -> Observation:
 def buffered_answered_with_failure(c: Ctx) -> Observation:
     wid, tq, run = c.new()
     b = c.bg(ask, c, wid)
-    c.sleep(0.5)
+    c.settle(0.5)
     t = c.poll_wft(tq)
     c.complete(
         t,
@@ -272,7 +272,7 @@ def buffered_answered_with_failure(c: Ctx) -> Observation:
 def buffered_not_answered_becomes_direct(c: Ctx) -> Observation:
     wid, tq, run = c.new()
     b = c.bg(ask, c, wid)
-    c.sleep(0.5)
+    c.settle(0.5)
     t = c.poll_wft(tq)
     c.complete(t, cmd_timer())
     t2 = c.poll_wft(tq)
@@ -296,7 +296,7 @@ def buffered_answer_for_unknown_query(c: Ctx) -> Observation:
 def buffered_and_workflow_completes(c: Ctx) -> Observation:
     wid, tq, run = c.new()
     b = c.bg(ask, c, wid)
-    c.sleep(0.5)
+    c.settle(0.5)
     t = c.poll_wft(tq)
     c.complete(
         t,
@@ -310,7 +310,7 @@ def buffered_and_workflow_completes(c: Ctx) -> Observation:
 def second_buffered_is_refused(c: Ctx) -> Observation:
     wid, tq, run = c.new()
     b = c.bg(ask, c, wid, timeout=6)
-    c.sleep(0.5)
+    c.settle(0.5)
     o = ask(c, wid, timeout=3)
     t = c.poll_wft(tq)
     c.complete(
@@ -326,7 +326,7 @@ def during_started_task_waits_for_the_next(c: Ctx) -> Observation:
     wid, tq, run = c.new()
     t = c.poll_wft(tq)
     b = c.bg(ask, c, wid)
-    c.sleep(0.5)
+    c.settle(0.5)
     c.complete(t, cmd_timer())
     t2 = c.poll_wft(tq)
     direct = t2.HasField("query")
@@ -372,7 +372,7 @@ def on_sticky_queue_has_only_new_events(c: Ctx) -> Observation:
         },
     )
     poll = c.bg(c.poll_wft, sticky, sticky_of=tq, timeout=8)
-    c.sleep(0.5)
+    c.settle(0.5)
     b = c.bg(ask, c, wid)
     t = poll.get()
     r = answer(c, t)

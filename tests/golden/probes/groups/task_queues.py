@@ -322,7 +322,7 @@ def heartbeat_shut_down(c: Ctx) -> Observation:
     send(c, beat(k))
     c.until(lambda: try_describe(c, k), every=0.2)
     send(c, beat(k, status="WORKER_STATUS_SHUTDOWN"))
-    c.sleep(0.8)
+    c.settle(0.8)
     return c.obs("DescribeWorker", worker_instance_key=k, pick=lambda r: r.worker_info.worker_heartbeat.status)
 
 
@@ -339,7 +339,7 @@ def shutdown_worker_with_heartbeat(c: Ctx) -> Observation:
         task_queue="wq",
         worker_heartbeat=beat(k, status="WORKER_STATUS_SHUTDOWN"),
     )
-    c.sleep(0.8)
+    c.settle(0.8)
     return {
         "shutdown": o,
         "described": c.obs(

@@ -57,6 +57,15 @@ class Ctx:
     def sleep(self, s: float) -> None:
         time.sleep(min(s, self.left()))
 
+    def settle(self, seconds: float) -> None:
+        """Gives the server time for work that no call shows, such as a call in the background.
+
+        One long sleep can pass while this process or the server stands still. So the time counts
+        only in short parts, each after an answer of the server."""
+        for _ in range(round(seconds / 0.1)):
+            self.call("DescribeNamespace")
+            self.sleep(0.1)
+
     def until(self, fn: Callable[[], Any], every: float = 0.1, seconds: float | None = None) -> Any:
         """Calls fn until it returns something true, and returns that."""
         stop = time.monotonic() + (seconds if seconds is not None else self.left())

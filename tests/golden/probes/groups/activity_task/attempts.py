@@ -33,7 +33,7 @@ def poll_waits(c: Ctx) -> Observation:
     wid, tq, run = c.new()
     atq = c.id("atq")
     b = c.bg(c.poll_act, atq)
-    c.sleep(0.4)
+    c.settle(0.4)
     c.complete(c.poll_wft(tq), cmd_activity(atq))
     return {"attempt": b.get().attempt}
 

@@ -91,7 +91,7 @@ def signal_external_self(c: Ctx) -> Observation:
     """Not forbidden, but it is not delivered either."""
     wid, tq, run = c.new()
     o = c.complete_obs(c.poll_wft(tq), cmd(SIG, execution=exe(wid), signal_name="s"))
-    c.sleep(1.0)
+    c.settle(1.0)
     return {"answer": o, "events": c.full(c.events(wid)[4:])}
 
 
@@ -122,7 +122,7 @@ def cancel_external(c: Ctx) -> Observation:
 def cancel_external_self(c: Ctx) -> Observation:
     wid, tq, run = c.new()
     o = c.complete_obs(c.poll_wft(tq), cmd(CAN, workflow_id=wid))
-    c.sleep(1.0)
+    c.settle(1.0)
     return {"answer": o, "history": c.history(wid)}
 
 

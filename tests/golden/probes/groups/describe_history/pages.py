@@ -181,7 +181,7 @@ def close_event_waits(c: Ctx) -> Observation:
     wid, tq, run = c.new()
     t = c.poll_wft(tq)
     b = c.bg(get, c, wid, history_event_filter_type=CLOSE, wait_new_event=True, timeout=15)
-    c.sleep(0.5)
+    c.settle(0.5)
     c.complete(t, cmd_complete("x"))
     r = b.get()
     return {"events": c.names(r.history.events), "token": bool(r.next_page_token)}

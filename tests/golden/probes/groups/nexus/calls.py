@@ -383,7 +383,7 @@ def cancel_started(c: Ctx) -> Observation:
     t = c.poll_nexus(ntq)
     x = t.request.cancel_operation
     o = answer(c, t, {"cancel_operation": {}})
-    c.sleep(0.7)
+    c.settle(0.7)
     return {
         "request": {"service": x.service, "operation": x.operation, "token": x.operation_token},
         "answer": o,

@@ -167,7 +167,7 @@ def backfill(
         if count:
             c.until(lambda: describe(c, sid).info.action_count >= count)
             c.until(lambda: len(started(c, wf)) >= count)
-        c.sleep(0.8)
+        c.settle(0.8)
         return {"patch": o, "info": info(c, describe(c, sid)), "workflows": started(c, wf)}
 
     calls.add("backfill_" + name, fn)

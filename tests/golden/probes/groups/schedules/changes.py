@@ -240,7 +240,7 @@ def update_conflict_token(c: Ctx) -> Observation:
     changed = describe(c, sid).conflict_token != token
     f["schedule"] = schedule(c, state={"paused": True, "notes": "two"})
     second = c.obs("UpdateSchedule", conflict_token=token, request_id="r2", **f)
-    c.sleep(1.0)
+    c.settle(1.0)
     return {
         "first": first,
         "stale": second,
@@ -259,7 +259,7 @@ def update_conflict_token_garbage(c: Ctx) -> Observation:
         request_id="r",
         schedule=schedule(c, state={"paused": True, "notes": "changed"}),
     )
-    c.sleep(0.7)
+    c.settle(0.7)
     return {"update": o, "changed": describe(c, sid).schedule.state.notes == "changed"}
 
 
@@ -335,7 +335,7 @@ def patch_backfill_backward(c: Ctx) -> Observation:
         request_id="r",
         patch={"backfill_request": [{"start_time": "2024-01-02T00:00:00Z", "end_time": "2024-01-01T00:00:00Z"}]},
     )
-    c.sleep(0.7)
+    c.settle(0.7)
     return {"patch": o, "info": info(c, describe(c, sid))}
 
 
@@ -343,5 +343,5 @@ def patch_backfill_backward(c: Ctx) -> Observation:
 def patch_backfill_without_times(c: Ctx) -> Observation:
     sid = new(c)
     o = c.obs("PatchSchedule", schedule_id=sid, request_id="r", patch={"backfill_request": [{}]})
-    c.sleep(0.7)
+    c.settle(0.7)
     return {"patch": o, "actions": describe(c, sid).info.action_count}

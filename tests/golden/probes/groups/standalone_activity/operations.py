@@ -49,7 +49,7 @@ def workflow_may_have_same_id(c: Ctx) -> Observation:
 def poll_waits_for_end(c: Ctx) -> Observation:
     aid, tq, run = new(c)
     b = c.bg(c.obs, "PollActivityExecution", activity_id=aid, timeout=15)
-    c.sleep(0.5)
+    c.settle(0.5)
     done(c, c.poll_act(tq))
     return b.get()
 
@@ -66,7 +66,7 @@ def describe_long_poll(c: Ctx) -> Observation:
     aid, tq, run = new(c)
     token = c.call("DescribeActivityExecution", activity_id=aid).long_poll_token
     b = c.bg(c.call, "DescribeActivityExecution", activity_id=aid, run_id=run, long_poll_token=token, timeout=15)
-    c.sleep(0.5)
+    c.settle(0.5)
     c.poll_act(tq)
     r = b.get()
     return {"run_state": int(r.info.run_state), "token_changed": r.long_poll_token != token}

@@ -36,6 +36,11 @@ def poll(
     return c.obs("PollWorkflowExecutionUpdate", **f)
 
 
+def admitted(c: Ctx, wid: str, *uids: str) -> None:
+    """Waits until the workflow has the updates that were sent in the background."""
+    c.until(lambda: all("ok" in poll(c, wid, uid) for uid in uids))
+
+
 def work(c: Ctx, tq: str, *more: Json, **kw: Any) -> tuple[Proto, Any]:
     """One workflow task on which every update is answered."""
     t = c.poll_wft(tq)

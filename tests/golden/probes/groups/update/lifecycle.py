@@ -16,7 +16,7 @@ from probelib import (
     update_response_messages,
 )
 
-from groups.update import NO_RUN, STAGE, idle, poll, send, update, work
+from groups.update import NO_RUN, STAGE, admitted, idle, poll, send, update, work
 
 for _n, _kw in [
     ("execution_missing", dict(workflow_execution=None)),
@@ -192,7 +192,7 @@ def update_id_missing_is_made_up(c: Ctx) -> Observation:
 def rides_on_first_task(c: Ctx) -> Observation:
     wid, tq, run = c.new()
     b = c.bg(send, c, wid)
-    c.sleep(0.5)
+    admitted(c, wid, "u1")
     t, o = work(c, tq)
     return {"events": c.names(t.history.events), "answer": b.get(), "history": c.history(wid)}
 
@@ -202,7 +202,7 @@ def during_started_task_comes_next(c: Ctx) -> Observation:
     wid, tq, run = c.new()
     t = c.poll_wft(tq)
     b = c.bg(send, c, wid)
-    c.sleep(0.5)
+    admitted(c, wid, "u1")
     c.complete(t, cmd_timer())
     t2, o = work(c, tq)
     return {"first_had": len(t.messages), "second_had": len(t2.messages), "answer": b.get(), "history": c.history(wid)}
@@ -213,7 +213,7 @@ def inline_next_task_carries_it(c: Ctx) -> Observation:
     wid, tq, run = c.new()
     t = c.poll_wft(tq)
     b = c.bg(send, c, wid)
-    c.sleep(0.5)
+    admitted(c, wid, "u1")
     r = c.complete(t, cmd_timer(), return_new_workflow_task=True)
     t2 = r.workflow_task
     msgs, cmds = update_response_messages(t2)
@@ -225,7 +225,7 @@ def inline_next_task_carries_it(c: Ctx) -> Observation:
 def two_at_once(c: Ctx) -> Observation:
     wid, tq, run = c.new()
     b1, b2 = c.bg(send, c, wid, uid="u1"), c.bg(send, c, wid, uid="u2")
-    c.sleep(0.7)
+    admitted(c, wid, "u1", "u2")
     t, o = work(c, tq)
     return {"messages": len(t.messages), "answers": [b1.get(), b2.get()], "history": c.history(wid)}
 
@@ -267,9 +267,9 @@ def same_id_after_completion(c: Ctx) -> Observation:
 def same_id_while_running(c: Ctx) -> Observation:
     wid, tq, run = c.new()
     b1 = c.bg(send, c, wid)
-    c.sleep(0.4)
+    admitted(c, wid, "u1")
     b2 = c.bg(send, c, wid)
-    c.sleep(0.4)
+    c.settle(0.4)
     t, o = work(c, tq)
     return {"messages": len(t.messages), "same": b1.get() == b2.get()}
 
@@ -326,7 +326,7 @@ def completed_and_workflow_completes(c: Ctx) -> Observation:
 def admitted_and_workflow_terminated(c: Ctx) -> Observation:
     wid, tq, run = c.new()
     b = c.bg(send, c, wid)
-    c.sleep(0.5)
+    admitted(c, wid, "u1")
     c.call("TerminateWorkflowExecution", workflow_execution=exe(wid))
     return {"answer": b.get()}
 
@@ -348,7 +348,7 @@ def workflow_continues_as_new_meanwhile(c: Ctx) -> Observation:
     wid, tq, run = c.new()
     t = c.poll_wft(tq)
     b = c.bg(send, c, wid, timeout=8)
-    c.sleep(0.5)
+    admitted(c, wid, "u1")
     o = c.complete_obs(
         t, cmd("CONTINUE_AS_NEW_WORKFLOW_EXECUTION", workflow_type={"name": "probe-type"}, task_queue={"name": tq})
     )
@@ -379,7 +379,7 @@ def speculative_task_dies_with_signal(c: Ctx) -> Observation:
     """A signal turns the speculative task into an ordinary one."""
     wid, tq, run = idle(c)
     b = c.bg(send, c, wid)
-    c.sleep(0.5)
+    admitted(c, wid, "u1")
     before = c.history(wid)
     c.call("SignalWorkflowExecution", workflow_execution=exe(wid), signal_name="s")
     after = c.history(wid)
@@ -402,7 +402,7 @@ def in_flight_limit(c: Ctx) -> Observation:
     c.may_time_out = True
     wid, tq, run = c.new()
     bs = [c.bg(send, c, wid, uid=f"u{i:02}", timeout=20) for i in range(10)]
-    c.sleep(1.5)
+    admitted(c, wid, *(f"u{i:02}" for i in range(10)))
     o = send(c, wid, uid="one-too-many", timeout=5)
     c.call("TerminateWorkflowExecution", workflow_execution=exe(wid))
     return {
@@ -415,6 +415,6 @@ def in_flight_limit(c: Ctx) -> Observation:
 def ten_in_flight_ride_on_one_task(c: Ctx) -> Observation:
     wid, tq, run = c.new()
     bs = [c.bg(send, c, wid, uid=f"u{i:02}", timeout=20) for i in range(10)]
-    c.sleep(1.5)
+    admitted(c, wid, *(f"u{i:02}" for i in range(10)))
     t, _ = work(c, tq)
     return {"messages": len(t.messages), "all_ok": all("ok" in b.get() for b in bs), "history": c.history(wid)}

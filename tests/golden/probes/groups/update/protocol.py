@@ -5,7 +5,7 @@ from typing import Any
 
 from probelib import Ctx, Observation, Proto, app_failure, cmd, exe, update_completion, update_response_messages
 
-from groups.update import NO_RUN, idle, poll, send, update, work
+from groups.update import admitted, NO_RUN, idle, poll, send, update, work
 
 
 def bad_messages(name: str, make: Callable[..., Any]) -> None:
@@ -157,7 +157,7 @@ def poll_accepted_waits_for_completion_until_deadline(c: Ctx) -> Observation:
 def poll_admitted(c: Ctx) -> Observation:
     wid, tq, run = c.new()
     b = c.bg(send, c, wid, timeout=15)
-    c.sleep(0.5)
+    admitted(c, wid, "u1")
     o = poll(c, wid, timeout=4)
     work(c, tq)
     b.get()

@@ -109,7 +109,7 @@ def one_task_one_poller(c: Ctx) -> Observation:
 def poll_waits_for_task(c: Ctx) -> Observation:
     wid, tq = c.id("wf"), c.id("tq")
     b = c.bg(c.poll_wft, tq)
-    c.sleep(0.6)
+    c.settle(0.6)
     c.start(wid, tq)
     return shape(c, b.get())
 
@@ -126,7 +126,7 @@ def backlog_hint(c: Ctx) -> Observation:
     tq = c.id("tq")
     for _i in range(3):
         c.start(c.id("wf"), tq)
-    c.sleep(1.0)
+    c.settle(1.0)
     t = c.poll_wft(tq)
     return {"hint_over_0": t.backlog_count_hint > 0}
 

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 import temporalio.api.command.v1 as cmd
 import temporalio.api.common.v1 as common
@@ -14,8 +14,10 @@ import temporalio.api.taskqueue.v1 as tqpb
 import temporalio.api.update.v1 as upd
 from google.protobuf import any_pb2
 
-from harness.context import Ctx
 from harness.values import dur, payload, payloads
+
+if TYPE_CHECKING:
+    from harness.context import Ctx
 
 
 def c_activity(

@@ -5,7 +5,7 @@ from typing import Any
 
 from probelib import Ctx, Observation, Proto, app_failure, cmd, exe, update_completion, update_response_messages
 
-from groups.update import admitted, NO_RUN, idle, poll, send, update, work
+from groups.update import NO_RUN, admitted, idle, poll, send, update, work
 
 
 def bad_messages(name: str, make: Callable[..., Any]) -> None:

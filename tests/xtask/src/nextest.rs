@@ -32,21 +32,18 @@ const LISTS: [(&str, &str); 2] = [
 /// Runs the tests that the user names. Builds only their programs, if their names tell these.
 pub(crate) fn run(mut arguments: Arguments) -> Result<(), String> {
     let no_build = arguments.take_flag(NO_BUILD);
-    let mut command = nextest("run")?;
-    if no_build {
-        // cargo would wait for the builds of other steps.
-        for (option, file) in LISTS {
-            command.arg(option).arg(list(file));
-        }
+    let mut command = if no_build {
+        without_build()?
     } else {
         let programs = programs_of(arguments.typed());
         if programs.contains(&BLACK_BOX) {
             let examples = example::NAMES.join(" --bin ");
             cargo(&format!("{BUILD} --examples --bin {examples}"))?;
         }
-        command.args(["--locked", "--workspace"]);
+        let mut command = building(&["--workspace"])?;
         command.args(programs.iter().flat_map(|program| ["--test", program]));
-    }
+        command
+    };
     command.args(arguments.typed());
     run_command(command, "the tests did not pass")
 }
@@ -68,11 +65,25 @@ fn programs_of(typed: &[String]) -> Vec<&'static str> {
     found
 }
 
+/// Returns a command that builds and runs the tests that these options select.
+pub(crate) fn building(options: &[&str]) -> Result<Command, String> {
+    let mut command = nextest("run")?;
+    command.arg("--locked").args(options);
+    Ok(command)
+}
+
+/// Returns a command that runs the tests of [`build`]. cargo would wait for other steps' builds.
+pub(crate) fn without_build() -> Result<Command, String> {
+    let mut command = nextest("run")?;
+    for (option, file) in LISTS {
+        command.arg(option).arg(list(file));
+    }
+    Ok(command)
+}
+
 /// Returns a command that builds and runs the tests of a filterset of nextest.
 pub(crate) fn command(filter: &str) -> Result<Command, String> {
-    let mut command = nextest("run")?;
-    command.args(["--locked", "--workspace", "--filterset", filter]);
-    Ok(command)
+    building(&["--workspace", "--filterset", filter])
 }
 
 /// Builds all tests and programs, and lists them for `--no-build`.

@@ -5,11 +5,10 @@ mod run;
 mod step;
 mod tally;
 
-use crate::program::run_in;
+use crate::program::{run_command, run_in};
 use crate::{nextest, root, say, target_dir};
 use std::fs;
 use std::path::{Path, PathBuf};
-use std::process::Command;
 use step::{Kind, Step, select, step};
 
 /// The steps to run, and the skips to accept.
@@ -130,6 +129,9 @@ pub(crate) struct ModelCheckArgs {
     /// Run only this walk of the seed, as a failure names it
     #[arg(long)]
     walk: Option<u64>,
+    /// Use the programs of the last `cargo xtask build-tests`
+    #[arg(long)]
+    no_build: bool,
 }
 
 /// From this many mutations on, a release build saves time.
@@ -137,26 +139,19 @@ const RELEASE_FROM: u64 = 10_000_000;
 
 /// Applies random mutations, and prints how often each kind occurred.
 pub(crate) fn model_check(args: ModelCheckArgs) -> Result<(), String> {
-    let built: &[&str] = if args.mutations < RELEASE_FROM {
-        // Builds the whole workspace, so that nothing is built twice.
-        &["--workspace"]
-    } else {
-        &["--release", "--package", "steadfast-engine"]
+    let mut command = match (args.no_build, args.mutations < RELEASE_FROM) {
+        (true, _) => nextest::without_build()?,
+        (false, true) => nextest::building(&["--workspace", "--test", "engine"])?,
+        (false, false) => nextest::building(&["--release", "--package", "steadfast-engine"])?,
     };
-    let status = Command::new("cargo")
-        .args(["test", "--locked", "--test", "engine"])
-        .args(built)
-        .args(["--", "--nocapture", "--exact"])
-        .args(["model::whatever_happens_the_invariants_hold"])
+    command
+        .args(["--profile", "unlimited", "--success-output", "immediate"])
+        .arg("model::whatever_happens_the_invariants_hold")
         .env("MODEL_CHECK_MUTATIONS", args.mutations.to_string())
         .env("MODEL_CHECK_SEED", args.seed.to_string())
-        .envs(args.walk.map(|walk| ("MODEL_CHECK_WALK", walk.to_string())))
-        .current_dir(root())
-        .status();
-    if status.is_ok_and(|status| status.success()) {
-        return Ok(());
-    }
-    Err(format!("the model check failed, seed {}", args.seed))
+        .envs(args.walk.map(|walk| ("MODEL_CHECK_WALK", walk.to_string())));
+    let failed = format!("the model check failed, seed {}", args.seed);
+    run_command(command, &failed)
 }
 
 /// Checks format, lints, licences and the rules of the repository.

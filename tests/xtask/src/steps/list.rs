@@ -1,6 +1,6 @@
 //! The steps of the suite. Of two steps that could begin, the earlier one does.
 
-use super::step::Kind::{Alone, Computes, Waits, WaitsWidely};
+use super::step::Kind::{Alone, Builds, Computes, Waits, WaitsWidely};
 use super::step::{Step, step};
 
 const SDKS: &str = "official SDKs";
@@ -13,14 +13,14 @@ const FIRST_RELEASE_SEED: u64 = 11;
 /// Returns the steps of `cargo xtask test`.
 pub(super) fn suite(quick: bool, long: bool, seed: u64) -> Vec<Step> {
     let mut steps = cheap();
-    let build = step(Computes, BUILD, "xtask build-tests");
+    let build = step(Builds, BUILD, "xtask build-tests");
     let tests = "xtask t --no-build --profile suite";
     if quick {
         // The excluded package runs official SDKs against real processes.
         let tests = format!("{tests} --filterset !binary(cluster)");
         let tests = step(WaitsWidely, TESTS, &tests).after(&[BUILD]);
         let documents = "cargo test --locked --workspace --doc --no-fail-fast";
-        let documents = step(Computes, "code in documents", documents).after(&[BUILD]);
+        let documents = step(Builds, "code in documents", documents).after(&[BUILD]);
         steps.extend([build, tests, clippy(), documents]);
         return steps;
     }
@@ -52,16 +52,16 @@ pub(super) fn cheap() -> Vec<Step> {
 
 pub(super) fn clippy() -> Step {
     let command = "cargo clippy --quiet --locked --workspace --all-targets -- --deny warnings";
-    step(Computes, "clippy", command)
+    step(Builds, "clippy", command)
 }
 
 /// Fixed seeds show regressions, and new seeds find new faults.
 fn computations(long: bool, seed: u64) -> Vec<Step> {
     let mutations = if long { 1_000_000 } else { 300_000 };
-    let model = format!("xtask model-check --mutations {mutations} --seed {seed}");
+    let model = format!("xtask model-check --no-build --mutations {mutations} --seed {seed}");
     vec![
         step(
-            Computes,
+            Builds,
             "documents and programs of releases",
             "xtask released",
         ),

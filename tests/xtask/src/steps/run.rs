@@ -69,19 +69,21 @@ pub(super) fn run(steps: &[Step], logs: &Path) -> Result<Outcome, String> {
 
 /// Returns the first step whose needs have ended, and for which the running steps leave a place.
 fn next(left: &[&Step], running: &[&Step]) -> Option<usize> {
-    // The places that a step takes: one of 1 for computing, and some of 2 for waiting.
+    // The places for building, computing and waiting.
+    const PLACES: [u8; 3] = [1, 1, 2];
     let places = |step: &Step| match step.kind {
-        Kind::Computes => (1, 0),
-        Kind::Waits => (0, 1),
-        Kind::WaitsWidely => (0, 2),
-        Kind::Alone => (1, 2),
+        Kind::Builds => [1, 0, 0],
+        Kind::Computes => [0, 1, 0],
+        Kind::Waits => [0, 0, 1],
+        Kind::WaitsWidely => [0, 0, 2],
+        Kind::Alone => PLACES,
     };
     left.iter().position(|step| {
         let mut open = left.iter().chain(running);
         let is_ready = !open.any(|other| step.needs.contains(&other.name.as_str()));
-        let taken = running.iter().chain([step]).map(|step| places(step));
-        let (computing, waiting) = taken.fold((0, 0), |sum, one| (sum.0 + one.0, sum.1 + one.1));
-        is_ready && computing <= 1 && waiting <= 2
+        let steps = || running.iter().chain([step]);
+        let taken = |lane: usize| steps().map(|step| places(step)[lane]).sum::<u8>();
+        is_ready && (0..PLACES.len()).all(|lane| taken(lane) <= PLACES[lane])
     })
 }
 
@@ -124,7 +126,10 @@ fn execute(step: &Step, log: &Path) -> std::io::Result<Ended> {
         Some("steadfast") => target_dir().join("debug/steadfast"),
         _ => step.program.clone(),
     };
-    let niceness = if step.kind == Kind::Computes { 19 } else { 0 };
+    let niceness = match step.kind {
+        Kind::Builds | Kind::Computes => 19,
+        Kind::Waits | Kind::WaitsWidely | Kind::Alone => 0,
+    };
     let mut command = Command::new("nice");
     command.arg(format!("-n{niceness}")).arg(program);
     command.args(&step.args).current_dir(root());
@@ -203,13 +208,14 @@ mod tests {
     }
 
     #[test]
-    fn one_step_computes_beside_two_that_wait() {
-        use Kind::{Alone, Computes, Waits, WaitsWidely};
+    fn one_step_builds_and_one_computes_beside_two_that_wait() {
+        use Kind::{Alone, Builds, Computes, Waits, WaitsWidely};
         let fits = |running: &[Kind], kind| {
             let running: Vec<Step> = running.iter().map(|kind| step(*kind, "a", "")).collect();
             next(&[&step(kind, "b", "")], &Vec::from_iter(&running)).is_some()
         };
         assert!(fits(&[Waits, Waits], Computes) && fits(&[Computes, Waits], Waits));
+        assert!(fits(&[Computes, Waits, Waits], Builds) && !fits(&[Builds], Builds));
         assert!(fits(&[Computes], WaitsWidely) && fits(&[], Alone));
         assert!(!fits(&[Computes], Computes) && !fits(&[Waits, Waits], Waits));
         assert!(!fits(&[Waits], WaitsWidely) && !fits(&[Computes], Alone));

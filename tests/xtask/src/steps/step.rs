@@ -5,9 +5,11 @@ use std::path::{Path, PathBuf};
 /// How a step uses the machine.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Kind {
-    /// Ignores real time, so it takes the CPU time that others leave. Only such a step may run
-    /// cargo beside others, because cargo locks the build directory.
+    /// Ignores real time, so it takes the CPU time that others leave. One runs at a time.
     Computes,
+    /// Computes with cargo, which locks the build directory. It has a place of its own, because a
+    /// build often leaves a core idle.
+    Builds,
     /// Mostly waits for clusters, clocks or the network. Two run at a time.
     Waits,
     /// Waits for several things at once, so it takes the places of two steps that wait.

@@ -1,8 +1,8 @@
 //! Checks that nothing disappears on which programs and scripts rely: commands, options, variables,
 //! configuration keys, metrics, routes, keys of JSON outputs, and the public items of the Rust SDK.
 //!
-//! `surface/COMMIT/surface.txt` lists these items for a release, one per line. `cargo xtask release`
-//! writes the file: it sets `RECORD_INTO`.
+//! `surface/COMMIT/surface.txt` lists at least the items that a release added, one per line.
+//! `cargo xtask release` writes the file: it sets `RECORD_INTO`.
 
 mod items;
 
@@ -182,14 +182,7 @@ async fn this_program_s_surface_has_all_that_a_release_had() {
     dev_file(&mut now).await;
     dynamic_config(&mut now);
     now.extend(items::of_the_sdk());
-    if let Some(into) = std::env::var_os("RECORD_INTO") {
-        let lines: Vec<&str> = now.iter().map(String::as_str).collect();
-        std::fs::write(
-            PathBuf::from(into).join("surface.txt"),
-            lines.join("\n") + "\n",
-        )
-        .unwrap();
-    }
+    let mut added = now.clone();
     let mut releases = 0;
     for file in std::fs::read_dir(folder()).unwrap() {
         let path = file.unwrap().path();
@@ -204,6 +197,11 @@ async fn this_program_s_surface_has_all_that_a_release_had() {
             "programs and scripts written for {} still use these, so they must stay: {gone:#?}",
             path.display()
         );
+        before.lines().for_each(|line| _ = added.remove(line));
     }
     assert!(releases > 0, "no release was recorded");
+    if let Some(into) = std::env::var_os("RECORD_INTO").map(PathBuf::from) {
+        let lines: String = added.into_iter().map(|line| line + "\n").collect();
+        std::fs::write(into.join("surface.txt"), lines).unwrap();
+    }
 }

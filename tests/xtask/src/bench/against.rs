@@ -1,6 +1,6 @@
 //! Compares two programs: their clusters run at once, and take the same load in turns.
 
-use super::pairs::{Pairs, Turn};
+use super::pairs::{self, Pairs, Turn};
 use super::{Cluster, To, cluster};
 use crate::{document, say, target_dir};
 use std::path::{Path, PathBuf};
@@ -26,7 +26,8 @@ pub(crate) fn run(other: &Path) -> Result<(), String> {
         Ok(Cluster::of(other.to_owned(), dir)?.driven_by(this.clone()))
     })?;
     let new = side("this", |dir| Cluster::of(this.clone(), dir))?;
-    say(&compare([&old, &new], ["other", "this one"], &LOADS)?);
+    let table = compare([&old, &new], &LOADS)?;
+    say(&format!("This program, divided by the other:\n\n{table}"));
     Ok(())
 }
 
@@ -35,8 +36,7 @@ pub(crate) fn security() -> Result<(), String> {
     cluster::build()?;
     let plain = side("plain", |dir| Cluster::of(cluster::program(), dir))?;
     let secured = side("secured", |dir| Cluster::secured(cluster::program(), dir))?;
-    let names = ["plaintext", "TLS and a key"];
-    let table = compare([&plain, &secured], names, &SECURITY_LOADS)?;
+    let table = compare([&plain, &secured], &SECURITY_LOADS)?;
     let text = format!("{}\n\n{table}", document::setting(&cluster::program()));
     say(&text);
     document::replace(super::DOCUMENT, "bench --security", &text)
@@ -51,32 +51,23 @@ fn side(
     (0..CLUSTERS).map(dir).map(start).collect()
 }
 
-/// Returns a table of each side's medians, and of the ratios between neighbouring turns.
-fn compare(
-    sides: [&[Cluster]; 2],
-    [first, second]: [&str; 2],
-    loads: &[(u32, u32)],
-) -> Result<String, String> {
+/// Returns a table of the ratios between neighbouring turns.
+fn compare(sides: [&[Cluster]; 2], loads: &[(u32, u32)]) -> Result<String, String> {
     for cluster in sides.into_iter().flatten() {
         turn(cluster, (16, 2_000))?;
     }
     std::thread::sleep(SETTLED_AFTER);
-    let mut table = format!(
-        "| in flight | {first}: per second, start ms, CPU ms | {second} | speed | CPU |\n\
-         |---|---|---|---|---|\n"
-    );
+    let mut measured = Vec::new();
     for &load in loads {
         let mut pairs = Pairs::default();
         let turn_count = if load.0 == 1 { TURNS_OF_ONE } else { TURNS };
         for number in 0..turn_count {
             pairs.add(|side| turn(&sides[side][number % CLUSTERS], load))?;
         }
-        let [before, now] = [0, 1].map(|side| medians(&pairs, side));
-        let speed = pairs.ratios(|turn| turn.per_second);
-        let cpu = pairs.ratios(|turn| turn.cpu_ms);
-        table += &format!("| {} | {before} | {now} | {speed} | {cpu} |\n", load.0);
+        measured.push(pairs);
     }
-    Ok(table)
+    let names = loads.iter().map(|load| format!("{} in flight", load.0));
+    Ok(pairs::table(names.zip(&measured)))
 }
 
 fn turn(cluster: &Cluster, (in_flight, workflows): (u32, u32)) -> Result<Turn, String> {
@@ -89,13 +80,4 @@ fn turn(cluster: &Cluster, (in_flight, workflows): (u32, u32)) -> Result<Turn, S
         &workflows,
     ];
     Turn::of(&cluster.measure(To::Leader, &options)?)
-}
-
-fn medians(pairs: &Pairs, side: usize) -> String {
-    format!(
-        "{:.0}, {:.2}, {:.2}",
-        pairs.median(side, |turn| turn.per_second),
-        pairs.median(side, |turn| turn.start_ms),
-        pairs.median(side, |turn| turn.cpu_ms)
-    )
 }

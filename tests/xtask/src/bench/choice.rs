@@ -36,7 +36,7 @@ pub(crate) struct BenchArgs {
     /// Only compare the speed with that of another program, such as the one of the last release
     #[arg(long, value_name = "PROGRAM", group = "measurement")]
     against: Option<PathBuf>,
-    /// With --against: compare the loads that have targets and the idle nodes, and write the tables
+    /// With --against: compare the loads that have targets and the idle nodes
     #[arg(long, requires = "against")]
     targets: bool,
     /// Only compare three nodes with Temporal's development server, and draw the plot

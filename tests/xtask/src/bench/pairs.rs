@@ -9,16 +9,15 @@ pub(super) type Figure = fn(&Turn) -> f64;
 
 const COLUMNS: [(&str, Figure); 4] = [
     ("per second", |turn| turn.per_second),
-    ("p50 ms", |turn| turn.p50_ms),
-    ("p99 ms", |turn| turn.p99_ms),
-    ("server CPU ms", |turn| turn.cpu_ms),
+    ("p50", |turn| turn.p50_ms),
+    ("p99", |turn| turn.p99_ms),
+    ("server CPU", |turn| turn.cpu_ms),
 ];
 
 /// The figures of one run of `steadfast bench`.
 #[derive(Debug, Clone, Copy, Default)]
 pub(super) struct Turn {
     pub(super) per_second: f64,
-    pub(super) start_ms: f64,
     /// From the start of a workflow to its end, or from a signal to its answer.
     pub(super) p50_ms: f64,
     pub(super) p99_ms: f64,
@@ -51,7 +50,6 @@ impl Turn {
         }
         Ok(Turn {
             per_second: number("per_second")?,
-            start_ms: number("start_p50")?,
             p50_ms: number(&format!("{time}_p50"))?,
             p99_ms: number(&format!("{time}_p99"))?,
             cpu_ms,
@@ -83,7 +81,7 @@ impl Pairs {
     }
 
     /// Returns the median ratio of side 1 to side 0, and the range of the middle half of the pairs.
-    pub(super) fn ratios(&self, figure: Figure) -> String {
+    fn ratios(&self, figure: Figure) -> String {
         let pairs = self.0[0].iter().zip(&self.0[1]);
         let ratios = pairs.map(|(first, second)| figure(second) / figure(first));
         let [low, median, high] = quartiles(ratios).map(rounded);
@@ -96,23 +94,25 @@ impl Pairs {
     }
 }
 
-/// Returns a table with a row for each load: the medians of both sides, and their ratios.
+/// Prints the medians of both sides, and returns a table of their ratios with a row for each load.
+/// Documents get only ratios, because absolute figures of two runs cannot be compared.
 pub(super) fn table<'a>(rows: impl Iterator<Item = (String, &'a Pairs)>) -> String {
-    let heads = COLUMNS.map(|(name, _)| format!(" {name} | ratio |"));
-    let rule = "---|".repeat(2 * COLUMNS.len());
-    let mut table = format!("| load |{}\n|---|{rule}\n", heads.concat());
+    let heads = COLUMNS.map(|(name, _)| name).join(" | ");
+    let rule = "---|".repeat(COLUMNS.len());
+    let mut ratios = format!("| load | {heads} |\n|---|{rule}\n");
+    let mut medians = format!("Medians of both sides, times in ms:\n\n{ratios}");
     for (mut name, pairs) in rows {
         let [first, second] = pairs.failures();
         if first + second > 0.0 {
             name += &format!(" ({first} / {second} calls failed)");
         }
-        let cells = COLUMNS.map(|(_, figure)| {
-            let [first, second] = [0, 1].map(|side| rounded(pairs.median(side, figure)));
-            format!(" {first} / {second} | {} |", pairs.ratios(figure))
-        });
-        table += &format!("| {name} |{}\n", cells.concat());
+        let row = |cells: [String; COLUMNS.len()]| format!("| {name} | {} |\n", cells.join(" | "));
+        let both = |figure| [0, 1].map(|side| rounded(pairs.median(side, figure)));
+        medians += &row(COLUMNS.map(|(_, figure)| both(figure).join(" / ")));
+        ratios += &row(COLUMNS.map(|(_, figure)| pairs.ratios(figure)));
     }
-    table
+    say(&medians);
+    ratios
 }
 
 /// Shows fewer decimals of a larger number.
@@ -176,14 +176,13 @@ mod tests {
     }
 
     #[test]
-    fn a_row_shows_both_sides_and_their_failures() {
+    fn a_row_shows_the_ratios_and_the_failures() {
         let reports = [report(400.0, 3), report(20.0, 0)];
         let mut pairs = Pairs::default();
         pairs.add(|side| Turn::of(&reports[side])).unwrap();
         let table = table([("a".to_owned(), &pairs)].into_iter());
-        let row =
-            "| a (3 / 0 calls failed) | 500 / 500 | 1.00 (1.00 to 1.00) | 400 / 20.0 | 0.050 (";
+        let row = "| a (3 / 0 calls failed) | 1.00 (1.00 to 1.00) | 0.050 (";
         assert!(table.contains(row), "{table}");
-        assert!(table.lines().all(|line| line.matches('|').count() == 10));
+        assert!(table.lines().all(|line| line.matches('|').count() == 6));
     }
 }

@@ -69,7 +69,7 @@ struct Figures {
     kept: f64,
 }
 
-/// Measures both SDKs and writes the table.
+/// Measures both SDKs and prints the table.
 pub(crate) fn run() -> Result<(), String> {
     cluster::build()?;
     cargo("build --profile dist --locked -p steadfast-tests --bin sdk_bench")?;
@@ -92,7 +92,7 @@ pub(crate) fn run() -> Result<(), String> {
         table(&figures)
     );
     say(&text);
-    document::replace(super::DOCUMENT, "bench --sdk", &text)
+    Ok(())
 }
 
 fn table(figures: &[Figures]) -> String {

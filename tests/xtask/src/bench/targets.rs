@@ -69,7 +69,7 @@ const RELATIVE: [(&str, usize, Figure); 3] = [
     ("server CPU through a follower", 4, |turn| turn.cpu_ms),
 ];
 
-/// Measures the built program beside another one, and writes the tables.
+/// Measures the built program beside another one, and prints the tables.
 pub(super) fn run(other: &Path, quick: bool) -> Result<(), String> {
     let (pair_count, divisor) = if quick { (1, 10) } else { (PAIRS, 1) };
     cluster::build()?;
@@ -95,7 +95,7 @@ pub(super) fn run(other: &Path, quick: bool) -> Result<(), String> {
     let all_cpu = row("server CPU s of all turns and pauses", [used(0)?, used(1)?]);
     let names = LOADS.iter().map(|load| load.name.to_owned());
     let text = format!(
-        "{}\nThe other program: {}\nEach cell shows the other program / this one.\n\n{}\n\
+        "{}\nThe other program: {}\nA ratio is this program / the other.\n\n{}\n\
          | figure | other | this one | ratio |\n|---|---|---|---|\n{}{all_cpu}{idle_rows}",
         document::setting(&this),
         document::describe(other),
@@ -103,10 +103,7 @@ pub(super) fn run(other: &Path, quick: bool) -> Result<(), String> {
         relative_rows(&measured),
     );
     say(&text);
-    if quick {
-        return Ok(());
-    }
-    document::replace(super::DOCUMENT, "bench --against PROGRAM --targets", &text)
+    Ok(())
 }
 
 fn turn(cluster: &Cluster, load: &Row, divisor: u32) -> Result<Turn, String> {

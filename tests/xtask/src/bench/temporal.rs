@@ -69,7 +69,8 @@ pub(super) fn run(quick: bool) -> Result<(), String> {
     }
     let names = LOADS.map(|(in_flight, _)| format!("{in_flight} in flight"));
     let text = format!(
-        "{}\nThe other program: {}, with one replica.\nEach cell shows Temporal / Steadfast.\n\n{}\n\
+        "{}\nThe other program: {}, with one replica.\n\
+         Each cell shows Steadfast's figure divided by Temporal's.\n\n{}\n\
          ![Latency over throughput of Temporal and Steadfast]({PLOT})",
         document::setting(&cluster::program()),
         version.trim(),

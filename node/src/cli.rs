@@ -20,6 +20,7 @@ pub mod restore;
 pub mod server;
 mod start_dev;
 mod task_queue;
+mod variables;
 
 pub use released::{Cli, Command};
 
@@ -177,8 +178,8 @@ pub fn run_built_from(commit: &str, args: Vec<OsString>) -> ExitCode {
     }
     let (version, engine) = (env!("CARGO_PKG_VERSION"), steadfast_engine::ENGINE_VERSION);
     let version = format!("{version} (commit {commit}, engine version {engine})");
-    let cli = match parse(&args, version.leak()) {
-        Ok(cli) => cli,
+    let (cli, warnings) = match parse(&args, version.leak()) {
+        Ok(parsed) => parsed,
         Err(ParseError::Shown(text)) => {
             // The reader of `--help` may be gone (`| head`), which is no failure.
             std::io::stdout().write_all(text.as_bytes()).ok();
@@ -186,27 +187,16 @@ pub fn run_built_from(commit: &str, args: Vec<OsString>) -> ExitCode {
         }
         Err(ParseError::Wrong(failure)) => return report_result(Err(failure)),
     };
-    let label = match &cli.command {
-        Chosen::Server(server) if server.args.dev_parent.is_some() => server.args.node_id,
-        Chosen::Server(_)
-        | Chosen::Dev(_)
-        | Chosen::Demo(_)
-        | Chosen::DemoWorker(_)
-        | Chosen::Proxy(_)
-        | Chosen::Cluster(_)
-        | Chosen::Bench(_)
-        | Chosen::Inspect(_)
-        | Chosen::Backup(_)
-        | Chosen::VerifyBackup(_)
-        | Chosen::Certs(_)
-        | Chosen::Key(_)
-        | Chosen::TaskQueue(_)
-        | Chosen::Completions { .. }
-        | Chosen::Restore(_) => None,
-    };
+    let mut label = None;
+    if let Chosen::Server(server) = &cli.command {
+        label = server.args.dev_parent.and(server.args.node_id);
+    }
     if let Err(error) = logging::start(&cli.global.log_level, cli.global.log_format, label) {
         return report_result(Err(Failure::Usage(error)));
     }
+    warnings
+        .iter()
+        .for_each(|warning| tracing::warn!("{warning}"));
     log_panics();
     steadfast_server::open_files::raise_limit();
     report_result(match cli.command {
@@ -269,14 +259,18 @@ enum ParseError {
     Wrong(Failure),
 }
 
-fn parse(args: &[OsString], version: &'static str) -> Result<Line, ParseError> {
+/// Also returns the warnings about the environment.
+fn parse(args: &[OsString], version: &'static str) -> Result<(Line, Vec<String>), ParseError> {
     let file = std::env::var_os("STEADFAST_CONFIG");
-    let command = config::with_file(command().version(version), args, file)
+    let mut command = config::with_file(command().version(version), args, file)
         .map_err(|error| ParseError::Wrong(error.into()))?;
     let matches = command
-        .try_get_matches_from(args)
+        .try_get_matches_from_mut(args)
         .map_err(|error| convert_clap_error(&error))?;
-    Line::from_arg_matches(&matches).map_err(|error| convert_clap_error(&error))
+    let line = Line::from_arg_matches(&matches).map_err(|error| convert_clap_error(&error))?;
+    let names = std::env::vars_os().filter_map(|(name, _)| name.into_string().ok());
+    let chosen = matches.subcommand_name().unwrap_or_default();
+    Ok((line, variables::warnings(&command, chosen, names)))
 }
 
 fn convert_clap_error(error: &clap::Error) -> ParseError {

@@ -73,7 +73,7 @@ test('a login returns to the wanted view, and ends with the logout', () =>
     const cookies = await page.context().cookies();
     assert.deepEqual(
       cookies.map(({ httpOnly, secure, sameSite }) => ({ httpOnly, secure, sameSite })),
-      [{ httpOnly: true, secure: true, sameSite: 'Strict' }],
+      [{ httpOnly: true, secure: true, sameSite: 'Lax' }],
     );
     assert.ok(!(page.url() + (await page.content())).includes(cluster.adminKey));
     await Promise.all([page.waitForEvent('load'), page.getByRole('button', { name: /log out/i }).click()]);

@@ -2,6 +2,7 @@
 
 mod majority;
 mod mistakes;
+mod proxy;
 
 use serde_json::Value;
 use std::sync::Arc;

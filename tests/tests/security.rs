@@ -4,6 +4,7 @@ mod api_key;
 mod keys;
 mod limits;
 mod matrix;
+mod restore;
 mod sdks;
 pub(crate) mod secured;
 mod tls;

@@ -45,8 +45,20 @@ pub fn is_used(key: &str) -> bool {
     UsedKey::find(key).is_some()
 }
 
+/// Returns the keys that this program uses.
+pub fn used_keys() -> impl Iterator<Item = &'static str> {
+    keys::KEYS.iter().map(|key| key.name)
+}
+
+/// Returns whether only the shell may refuse the values of a key. Older programs with the same
+/// engine version do not know it, so their `apply` stores any value.
+pub(crate) fn is_checked_by_shell(key: &str) -> bool {
+    UsedKey::find(key).is_some_and(|key| key.kind == Kind::Wait)
+}
+
 /// Reads the value of a key that holds a duration.
-pub(crate) fn span_of(value: &Value) -> Option<crate::time::Span> {
+#[must_use]
+pub fn span_of(value: &Value) -> Option<crate::time::Span> {
     value::span(value).ok()
 }
 

@@ -30,8 +30,10 @@ const RESERVED: [&str; 7] = [
     "transfer-encoding",
     "upgrade",
 ];
-/// The leader takes 16 KiB of headers from a follower. HTTP/2 counts 32 bytes more for each.
+/// Limits the metadata beside the credential. HTTP/2 counts 32 bytes more for each header.
 const METADATA_BYTES_MAX: usize = 12 << 10;
+/// Limits `authorization`, which can hold a JWT with hundreds of roles.
+const CREDENTIAL_BYTES_MAX: usize = 65 << 10;
 /// How long the gateway waits beyond a deadline for the handler's own answer, which says more.
 const DEADLINE_GRACE: Duration = Duration::from_millis(250);
 /// gRPC's frame header: a flag and a length.
@@ -46,15 +48,19 @@ pub struct Call {
 
 impl Call {
     pub fn new(sent: &HeaderMap) -> Result<Self, Status> {
-        let (mut headers, mut bytes) = (HeaderMap::new(), 0);
+        let (mut headers, mut credential, mut others) = (HeaderMap::new(), 0, 0);
         for (name, value) in sent {
             let Some(name) = forwarded_name(name) else {
                 continue;
             };
-            bytes += name.as_str().len() + value.len() + 32;
-            if bytes > METADATA_BYTES_MAX {
+            let (bytes, most) = match name == header::AUTHORIZATION {
+                true => (&mut credential, CREDENTIAL_BYTES_MAX),
+                false => (&mut others, METADATA_BYTES_MAX),
+            };
+            *bytes += name.as_str().len() + value.len() + 32;
+            if *bytes > most {
                 return Err(Status::invalid_argument(format!(
-                    "the forwarded headers exceed the limit of {METADATA_BYTES_MAX} bytes"
+                    "the forwarded headers exceed the limit of {most} bytes"
                 )));
             }
             headers.append(name, value.clone());

@@ -140,7 +140,14 @@ async fn each_limit_of_a_request_holds_from_the_next_unit_on() {
         sent.headers_mut().insert("grpc-metadata-k", value);
         sent
     };
-    let limits: [(&dyn Fn(usize) -> _, usize); 4] = [
+    let credential = |bytes: usize| {
+        let mut sent = request("POST", SIGNAL, "");
+        let value = "v".repeat(bytes - 45).parse().unwrap();
+        sent.headers_mut().insert("authorization", value);
+        sent
+    };
+    let limits: [(&dyn Fn(usize) -> _, usize); 5] = [
+        (&credential, 65 << 10),
         (&causes, 100),
         (&links, 250_000),
         (&mask, 64 << 10),

@@ -14,7 +14,6 @@ use tokio_rustls::rustls::{self, ClientConfig, RootCertStore};
 use tonic::transport::{Channel, Endpoint, Error, Uri};
 
 /// A connection, with or without TLS.
-/// A connection, with or without TLS.
 pub type Stream = Box<dyn Duplex>;
 
 /// Reads and writes bytes.

@@ -5,16 +5,12 @@ use crate::origin::{PeerCertificate, Refusal, Trust};
 use crate::pem::subject;
 use crate::tls::{ClientAuth, PEER_PROTOCOL, Plaintext, Tls};
 use std::io;
-use std::sync::Arc;
 use std::time::Duration;
 use tokio::net::TcpStream;
 use tokio::time::timeout;
 use tokio_rustls::LazyConfigAcceptor;
-use tokio_rustls::rustls::client::danger::HandshakeSignatureValid;
-use tokio_rustls::rustls::pki_types::{CertificateDer, UnixTime};
+use tokio_rustls::rustls::pki_types::UnixTime;
 use tokio_rustls::rustls::server::Acceptor;
-use tokio_rustls::rustls::server::danger::{ClientCertVerified, ClientCertVerifier};
-use tokio_rustls::rustls::{DigitallySignedStruct, DistinguishedName, Error, SignatureScheme};
 
 /// The first byte of each TLS connection. No request of HTTP begins with it.
 pub(crate) const TLS_HANDSHAKE: u8 = 0x16;
@@ -57,13 +53,10 @@ async fn shake_hands(socket: TcpStream, tls: &Tls, port: Port) -> io::Result<(St
     let stream = start.into_stream(config).await?;
     let is_required = matches!(tls.files().client_auth, ClientAuth::Required(_));
     let trust = match stream.get_ref().1.peer_certificates() {
-        Some([own, rest @ ..]) => {
-            let verifier = &loaded.client_verifier;
-            match verifier.verify_client_cert(own, rest, UnixTime::now()) {
-                Ok(_) => Trust::Client(Some(subject(own))),
-                Err(error) => Trust::Refused(Refusal::Certificate(error.to_string())),
-            }
-        }
+        Some([own, rest @ ..]) => match loaded.client_cas.check(own, rest, UnixTime::now()) {
+            Ok(()) => Trust::Client(Some(subject(own))),
+            Err(why) => Trust::Refused(Refusal::Certificate(why)),
+        },
         Some([]) | None if is_required => Trust::Refused(Refusal::NoCertificate),
         Some([]) | None => Trust::Client(None),
     };
@@ -79,55 +72,5 @@ fn trust_plaintext(tls: &Tls, port: Port) -> Trust {
         (Plaintext::Nobody, _) | (Plaintext::Clients, Port::Peers) => {
             Trust::Refused(Refusal::Plaintext)
         }
-    }
-}
-
-/// Checks in the handshake only that a client has the key of its certificate. [`shake_hands`] checks
-/// the chain right after it, so that a refused client can be told why.
-#[derive(Debug)]
-pub(crate) struct CheckedLater(pub(crate) Arc<dyn ClientCertVerifier>);
-
-impl ClientCertVerifier for CheckedLater {
-    fn offer_client_auth(&self) -> bool {
-        self.0.offer_client_auth()
-    }
-
-    fn client_auth_mandatory(&self) -> bool {
-        false
-    }
-
-    fn root_hint_subjects(&self) -> &[DistinguishedName] {
-        self.0.root_hint_subjects()
-    }
-
-    fn verify_client_cert(
-        &self,
-        _: &CertificateDer<'_>,
-        _: &[CertificateDer<'_>],
-        _: UnixTime,
-    ) -> Result<ClientCertVerified, Error> {
-        Ok(ClientCertVerified::assertion())
-    }
-
-    fn verify_tls12_signature(
-        &self,
-        message: &[u8],
-        certificate: &CertificateDer<'_>,
-        signed: &DigitallySignedStruct,
-    ) -> Result<HandshakeSignatureValid, Error> {
-        self.0.verify_tls12_signature(message, certificate, signed)
-    }
-
-    fn verify_tls13_signature(
-        &self,
-        message: &[u8],
-        certificate: &CertificateDer<'_>,
-        signed: &DigitallySignedStruct,
-    ) -> Result<HandshakeSignatureValid, Error> {
-        self.0.verify_tls13_signature(message, certificate, signed)
-    }
-
-    fn supported_verify_schemes(&self) -> Vec<SignatureScheme> {
-        self.0.supported_verify_schemes()
     }
 }

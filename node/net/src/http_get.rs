@@ -1,4 +1,4 @@
-//! GET requests, for probes and for the keys of JWTs.
+//! GET requests, for probes.
 
 use crate::dial::{Dialer, Stream};
 use bytes::Bytes;
@@ -61,6 +61,15 @@ impl HttpConnection {
         if let Some(authorization) = &self.authorization {
             request = request.header(header::AUTHORIZATION, authorization);
         }
+        let (head, body) = self.send(request, limit).await?;
+        Ok((head.status.as_u16(), body))
+    }
+
+    pub(crate) async fn send(
+        &mut self,
+        request: http::request::Builder,
+        limit: Duration,
+    ) -> io::Result<(http::response::Parts, Vec<u8>)> {
         let request = request.body(Empty::new()).map_err(io::Error::other)?;
         let (sender, driver) = (&mut self.sender, self.driver.get_mut());
         let exchange = async {
@@ -69,7 +78,7 @@ impl HttpConnection {
             let (head, body) = answer.map_err(io::Error::other)?.into_parts();
             let body = Limited::new(body, BODY_BYTES_MAX).collect().await;
             let body = body.map_err(io::Error::other)?.to_bytes();
-            Ok((head.status.as_u16(), body.into()))
+            Ok((head, body.into()))
         };
         let mut exchange = std::pin::pin!(timeout(limit, exchange));
         tokio::select! {

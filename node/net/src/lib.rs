@@ -7,9 +7,11 @@
 //! ```
 
 mod blocking;
+mod client_certificate;
 mod connection;
 mod dial;
 mod handshake;
+pub mod http_fetch;
 pub mod http_get;
 pub mod http_post;
 mod listener;

@@ -1,6 +1,7 @@
 //! What a port knows about the other end of a connection.
 
 use crate::dial::server_name;
+use crate::tls::KEY_KINDS;
 use std::net::SocketAddr;
 use std::sync::{Arc, OnceLock};
 use tokio_rustls::rustls::client::verify_server_name;
@@ -60,7 +61,7 @@ pub enum Refusal {
     Plaintext,
     #[error(
         "this port requires a client certificate; the client sent none, or has none of a CA that \
-         the server trusts"
+         the server trusts, or its key is not {KEY_KINDS}"
     )]
     NoCertificate,
     #[error("the client certificate is not accepted: {0}")]

@@ -1,6 +1,6 @@
 //! The certificates of a node. A reload replaces them for all later handshakes.
 
-use crate::handshake::CheckedLater;
+use crate::client_certificate::ClientCas;
 use crate::origin::PeerCertificate;
 use crate::pem::{Pem, TlsError, expires};
 use arc_swap::ArcSwap;
@@ -8,13 +8,14 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use tokio_rustls::rustls::crypto::{CryptoProvider, ring};
 use tokio_rustls::rustls::pki_types::UnixTime;
+use tokio_rustls::rustls::server::WebPkiClientVerifier;
 use tokio_rustls::rustls::server::danger::ClientCertVerifier;
-use tokio_rustls::rustls::server::{NoClientAuth, WebPkiClientVerifier};
 use tokio_rustls::rustls::sign::{CertifiedKey, SingleCertAndKey};
 use tokio_rustls::rustls::{self, ClientConfig, ServerConfig};
 
 /// A node offers this protocol in its handshake, and so gets the other node's peer certificate.
 pub(crate) const PEER_PROTOCOL: &[u8] = b"steadfast-peer";
+pub(crate) const KEY_KINDS: &str = "RSA of 2,048 bits or more, P-256, P-384 or Ed25519";
 pub(crate) const VERSIONS: &str = "ring has cipher suites for TLS 1.2 and 1.3";
 
 /// A certificate with its chain, and its key.
@@ -74,8 +75,7 @@ struct Texts {
 pub(crate) struct Loaded {
     texts: Texts,
     pub(crate) for_clients: Option<Arc<ServerConfig>>,
-    /// Checks the certificate of a client after its handshake.
-    pub(crate) client_verifier: Arc<dyn ClientCertVerifier>,
+    pub(crate) client_cas: Arc<ClientCas>,
     pub(crate) for_peers: Arc<ServerConfig>,
     pub(crate) to_peers: Arc<ClientConfig>,
 }
@@ -173,14 +173,10 @@ impl Texts {
 
 impl Loaded {
     fn of(texts: Texts) -> Result<Self, TlsError> {
-        let client_verifier = match &texts.client_ca {
-            Some(ca) => verifier(ca)?,
-            None => Arc::new(NoClientAuth),
-        };
-        let for_clients = texts.server.as_ref().map(identity).transpose()?.map(|own| {
-            let later = Arc::new(CheckedLater(client_verifier.clone()));
-            server_config(own, later, &[b"h2", b"http/1.1"])
-        });
+        let client_cas = Arc::new(ClientCas::new(texts.client_ca.as_ref())?);
+        let for_clients = texts.server.as_ref().map(identity).transpose()?;
+        let for_clients =
+            for_clients.map(|own| server_config(own, client_cas.clone(), &[b"h2", b"http/1.1"]));
         let own = identity(&texts.peer)?;
         let mut to_peers = ClientConfig::builder_with_provider(provider())
             .with_safe_default_protocol_versions()
@@ -192,7 +188,7 @@ impl Loaded {
         to_peers.resumption = rustls::client::Resumption::disabled();
         Ok(Self {
             for_clients,
-            client_verifier,
+            client_cas,
             for_peers: server_config(own, verifier(&texts.peer_ca)?, &[PEER_PROTOCOL]),
             to_peers: Arc::new(to_peers),
             texts,
@@ -215,11 +211,11 @@ fn identity([chain, key]: &[Pem; 2]) -> Result<Arc<SingleCertAndKey>, TlsError> 
             Err(key.error("the key does not belong to the first certificate of its chain"))
         }
         Err(error @ rustls::Error::InvalidCertificate(_)) => Err(chain.error(error)),
-        Err(error) => Err(key.error(error)),
+        Err(error) => Err(key.error(format!("{error}; a key must be {KEY_KINDS}"))),
     }
 }
 
-fn verifier(ca: &Pem) -> Result<Arc<dyn ClientCertVerifier>, TlsError> {
+pub(crate) fn verifier(ca: &Pem) -> Result<Arc<dyn ClientCertVerifier>, TlsError> {
     let builder = WebPkiClientVerifier::builder_with_provider(Arc::new(ca.roots()?), provider());
     builder.build().map_err(|error| ca.error(error))
 }

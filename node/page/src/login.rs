@@ -23,7 +23,8 @@ const KEY_BYTES_MAX: usize = 4000;
 fn cookie_name(parts: &Parts) -> String {
     let host = parts.headers.get(header::HOST);
     let host = host.and_then(|host| http::uri::Authority::try_from(host.as_bytes()).ok());
-    let port = host.and_then(|host| host.port_u16());
+    // HTTP/2 has the name in the URI.
+    let port = parts.uri.port_u16().or_else(|| host?.port_u16());
     format!("steadfast_key_{}", port.unwrap_or_default())
 }
 
@@ -170,8 +171,8 @@ fn set_cookie(site: &Site, parts: &Parts, key: &str, next: &str) -> Response {
     let secure = if is_https { "; Secure" } else { "" };
     let seconds = if key.is_empty() { 0 } else { SESSION_SECONDS };
     let name = cookie_name(parts);
-    let cookie =
-        format!("{name}={key}; Path=/; Max-Age={seconds}; HttpOnly; SameSite=Strict{secure}");
+    // With `Strict`, a link from a chat would show the login form. A GET changes nothing.
+    let cookie = format!("{name}={key}; Path=/; Max-Age={seconds}; HttpOnly; SameSite=Lax{secure}");
     ([(header::SET_COOKIE, cookie)], Redirect::to(next)).into_response()
 }
 
@@ -205,6 +206,11 @@ mod tests {
     fn only_the_cookie_of_this_port_gives_a_key() {
         let cookies = "é=é; steadfast_key_7244=other; steadfast_key_7243=own";
         assert_eq!(key_of(cookies).unwrap(), "Bearer own");
+        let (http2, ()) = http::Request::get("https://a:7244/")
+            .body(())
+            .unwrap()
+            .into_parts();
+        assert_eq!(cookie_name(&http2), "steadfast_key_7244");
         for text in random_texts(&["steadfast_key_7243", "=", ";", " ", "k", "é", "\""]) {
             assert!(key_of(&text).is_none() || text.contains("steadfast_key_7243="));
         }

@@ -41,8 +41,8 @@ pub enum BootstrapError {
     DifferentMembers(NodeId),
     /// The cluster knows this node's id with another data directory.
     #[error(
-        "the cluster knows node {0} with another data directory; a node that lost its disk must \
-         not return under its id: remove node {0} from the cluster, empty the --data-dir, then \
+        "the cluster knows node {0} with another data directory: check the path of --data-dir, \
+         and that its volume is mounted. Only if the disk is lost: remove node {0} from the cluster, empty the --data-dir, then \
          start this one with a new id and --join"
     )]
     IdentityLost(NodeId),

@@ -323,6 +323,19 @@ pub fn search_attribute(text: &str) -> Result<(String, i32), String> {
     Ok((name.to_string(), kind as i32))
 }
 
+/// Returns the end of a message that names the word which `given` resembles, or an empty text.
+pub fn did_you_mean<'a>(given: &str, words: impl IntoIterator<Item = &'a str>) -> String {
+    // More would take Temporal's other keys for mistakes.
+    const MISTAKES_MAX: usize = 2;
+    let given = given.to_lowercase();
+    let near = words
+        .into_iter()
+        .filter(|word| word.len().abs_diff(given.len()) <= MISTAKES_MAX);
+    let near = near.map(|word| (strsim::osa_distance(&given, &word.to_lowercase()), word));
+    let best = near.min().filter(|(mistakes, _)| *mistakes <= MISTAKES_MAX);
+    best.map_or_else(String::new, |(_, word)| format!("; did you mean {word}?"))
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

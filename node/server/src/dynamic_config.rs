@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 use steadfast_engine::Mutation;
-use steadfast_engine::limits::{is_used, usable};
+use steadfast_engine::limits::{is_used, usable, used_keys};
 use steadfast_engine::read::namespace;
 use steadfast_engine::rules::Rule;
 use tokio::sync::watch;
@@ -110,6 +110,15 @@ impl ConfigFile {
     }
 }
 
+/// Says that a key has no effect, and which key it resembles.
+#[must_use]
+pub fn warning_if_unused(key: &str) -> Option<String> {
+    (!is_used(key)).then(|| {
+        let hint = config::did_you_mean(key, used_keys());
+        format!("{key} has no effect, because this program does not use it{hint}")
+    })
+}
+
 /// Returns the values that the cluster can take, and warnings about the others.
 fn parse(text: &str) -> Result<(Values, Vec<String>), String> {
     let document: Option<BTreeMap<String, Value>> =
@@ -142,11 +151,7 @@ fn parse(text: &str) -> Result<(Values, Vec<String>), String> {
                 ));
             }
         }
-        if !is_used(&key) {
-            warnings.push(format!(
-                "{key} has no effect, because this program does not use it"
-            ));
-        }
+        warnings.extend(warning_if_unused(&key));
         let (json, dropped) = usable(&key, &entries.to_string());
         warnings.extend(dropped);
         values.extend(json.map(|json| (key, json)));
@@ -167,6 +172,14 @@ fn parse(text: &str) -> Result<(Values, Vec<String>), String> {
 mod tests {
     use super::*;
     use rand::{Rng, SeedableRng};
+
+    #[test]
+    fn only_a_mistyped_key_gets_a_likely_name() {
+        let warning = |key| warning_if_unused(key).unwrap_or_default();
+        assert!(warning("limit.historycount.eror").ends_with("mean limit.historyCount.error?"));
+        assert!(warning("limit.historyCount.warn").ends_with("does not use it"));
+        assert_eq!(warning("LIMIT.historyCount.error"), "");
+    }
 
     const FILE: &str = "---
 # Limits.

@@ -2,38 +2,42 @@
 
 mod guard;
 mod leader_probe;
+mod members;
 mod other_sites;
+mod port;
 mod web;
 
 pub use leader_probe::LeaderProbe;
+pub use members::{MEMBERS_PAGE, Member, Members};
 pub use other_sites::host_pattern;
 pub use web::StartPage;
 pub(crate) use web::Web;
 
 use crate::access::Callers;
+use crate::api::Admin;
 use crate::telemetry::Page;
-use axum::extract::{ConnectInfo, Request, State};
+use axum::extract::{Request, State};
 use axum::http::{HeaderMap, StatusCode, header};
 use axum::middleware::{Next, from_fn_with_state};
 use axum::response::{IntoResponse, Response};
 use axum::routing::get;
 use axum::{Extension, Router};
-use guard::{IsReader, Port, Remote};
+use guard::IsReader;
 use std::fmt::Debug;
 use std::future::Future;
 use std::io;
 use std::pin::Pin;
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
-use steadfast_net::Listener;
-use steadfast_raft::Watchdog;
+use steadfast_net::{Listener, Origin};
+use steadfast_raft::{Timing, Watchdog};
 use tokio::time::timeout;
 use tokio_util::sync::CancellationToken;
 use tower::ServiceExt;
 
 /// A node that cannot serve a linearizable read within this time is not ready. The proxy waits for
 /// two such answers, and must notice a failure within a second.
-const READY_LIMIT: Duration = Duration::from_millis(200);
+const READY_LIMIT_MIN: Duration = Duration::from_millis(200);
 
 /// On this page a node answers without asking the leader. Followers use it to ask the leader
 /// whether the leader serves.
@@ -87,6 +91,22 @@ pub trait Health: Send + Sync + Debug + 'static {
     fn metrics(&self) -> String;
 }
 
+/// The health of a node, and how long a probe waits for it.
+#[derive(Debug, Clone)]
+pub(crate) struct Probed {
+    health: Arc<dyn Health>,
+    limit: Duration,
+}
+
+impl Probed {
+    /// A follower's probe takes up to three round trips, and a round trip at most two thirds of a
+    /// heartbeat interval.
+    pub(crate) fn new(health: Arc<dyn Health>, heartbeat: Duration) -> Self {
+        let limit = READY_LIMIT_MIN.max(heartbeat * 8 / 3);
+        Self { health, limit }
+    }
+}
+
 /// Serves the pages until `stop`.
 pub async fn serve(
     listener: impl Into<Listener>,
@@ -95,7 +115,15 @@ pub async fn serve(
     stop: CancellationToken,
 ) -> io::Result<()> {
     let pages = Pages::default();
-    pages.open(health, Web::of_status(start), None, Watchdog::current());
+    let probed = Probed::new(health, Timing::default().heartbeat);
+    let admin = start.admin.clone();
+    pages.open(
+        probed,
+        admin,
+        Web::of_status(start),
+        None,
+        Watchdog::current(),
+    );
     pages.serve(listener.into(), stop).await
 }
 
@@ -106,7 +134,8 @@ pub(crate) struct Pages(Arc<OnceLock<Router>>);
 impl Pages {
     pub(crate) fn open(
         &self,
-        health: Arc<dyn Health>,
+        probed: Probed,
+        admin: Arc<dyn Admin>,
         web: Web,
         callers: Option<Arc<Callers>>,
         watchdog: Watchdog,
@@ -117,33 +146,32 @@ impl Pages {
             .route("/health/ready", get(ready))
             .route("/leader", get(leader))
             .route(OWN_ANSWER, get(own))
+            .route(MEMBERS_PAGE, get(members::show).with_state(admin))
             .route("/metrics", get(metrics))
             .layer(from_fn_with_state(callers, guard::guard))
-            .with_state(health)
+            .with_state(probed)
             .merge(web.router())
             .layer(from_fn_with_state(watchdog, catch_panic));
         self.0.get_or_init(|| pages);
     }
 
     pub(crate) async fn serve(self, listener: Listener, stop: CancellationToken) -> io::Result<()> {
-        let port = Router::new().fallback(dispatch).with_state(self);
-        let port = port.into_make_service_with_connect_info::<Remote>();
+        let routes = Router::new().fallback(dispatch).with_state(self);
         // Stops without waiting for open connections, because probes never close theirs.
-        let served = axum::serve(Port(listener), port).into_future();
-        stop.run_until_cancelled(served).await.unwrap_or(Ok(()))
+        stop.run_until_cancelled(port::serve(listener, routes))
+            .await;
+        Ok(())
     }
 }
 
 async fn dispatch(
     State(pages): State<Pages>,
-    ConnectInfo(Remote(origin)): ConnectInfo<Remote>,
-    mut request: Request,
+    Extension(origin): Extension<Origin>,
+    request: Request,
 ) -> Response {
     if let Some(refusal) = guard::refuse_plaintext(&origin) {
         return refusal;
     }
-    // The layers of the API look for the connection here.
-    request.extensions_mut().insert(origin);
     match (request.uri().path(), pages.0.get()) {
         ("/health/live", _) => "live\n".into_response(),
         (_, Some(pages)) => pages.clone().oneshot(request).await.into_response(),
@@ -170,18 +198,18 @@ fn not_found(headers: &HeaderMap, grpc_address: &str) -> Response {
     tonic::Status::unimplemented(message).into_http()
 }
 
-async fn is_ready(health: &Arc<dyn Health>, through_leader: bool) -> bool {
-    timeout(READY_LIMIT, health.can_read(through_leader))
+async fn is_ready(probed: &Probed, through_leader: bool) -> bool {
+    timeout(probed.limit, probed.health.can_read(through_leader))
         .await
         .unwrap_or(false)
 }
 
 /// Returns why the node must not count as a working member. A rolling restart goes on by this.
-async fn readiness(health: &Arc<dyn Health>) -> Result<(), &'static str> {
-    if !is_ready(health, true).await {
+async fn readiness(probed: &Probed) -> Result<(), &'static str> {
+    if !is_ready(probed, true).await {
         return Err("no linearizable reads now");
     }
-    match timeout(READY_LIMIT, health.has_caught_up()).await {
+    match timeout(probed.limit, probed.health.has_caught_up()).await {
         Ok(true) => Ok(()),
         Ok(false) => Err("the node stops"),
         Err(_) => Err("the node has not caught up with the leader"),
@@ -189,39 +217,33 @@ async fn readiness(health: &Arc<dyn Health>) -> Result<(), &'static str> {
 }
 
 async fn ready(
-    State(health): State<Arc<dyn Health>>,
+    State(probed): State<Probed>,
     Extension(IsReader(is_reader)): Extension<IsReader>,
 ) -> (StatusCode, String) {
-    let Err(why) = readiness(&health).await else {
+    let Err(why) = readiness(&probed).await else {
         return (StatusCode::OK, "ready\n".to_owned());
     };
     let mut lines = vec![format!("not ready: {why}")];
-    lines.extend(health.problems().into_iter().filter(|_| is_reader));
+    lines.extend(probed.health.problems().into_iter().filter(|_| is_reader));
     (StatusCode::SERVICE_UNAVAILABLE, lines.join("\n") + "\n")
 }
 
-async fn leader(
-    State(health): State<Arc<dyn Health>>,
-    Extension(reader): Extension<IsReader>,
-) -> Response {
-    json(&answer(&health, true, reader).await)
+async fn leader(State(probed): State<Probed>, Extension(reader): Extension<IsReader>) -> Response {
+    json(&answer(&probed, true, reader).await)
 }
 
-async fn own(
-    State(health): State<Arc<dyn Health>>,
-    Extension(reader): Extension<IsReader>,
-) -> Response {
-    let answer = answer(&health, false, reader).await;
-    let applied = if reader.0 { health.applied() } else { 0 };
+async fn own(State(probed): State<Probed>, Extension(reader): Extension<IsReader>) -> Response {
+    let answer = answer(&probed, false, reader).await;
+    let applied = if reader.0 { probed.health.applied() } else { 0 };
     json(&OwnAnswer { answer, applied })
 }
 
-async fn answer(health: &Arc<dyn Health>, through_leader: bool, reader: IsReader) -> LeaderAnswer {
+async fn answer(probed: &Probed, through_leader: bool, reader: IsReader) -> LeaderAnswer {
     LeaderAnswer {
-        node_id: health.node_id(),
-        ready: is_ready(health, through_leader).await,
-        leads: health.leads(),
-        leader_grpc: health.leader_grpc().filter(|_| reader.0),
+        node_id: probed.health.node_id(),
+        ready: is_ready(probed, through_leader).await,
+        leads: probed.health.leads(),
+        leader_grpc: probed.health.leader_grpc().filter(|_| reader.0),
     }
 }
 
@@ -232,12 +254,12 @@ fn json(answer: &impl serde::Serialize) -> Response {
     }
 }
 
-async fn metrics(State(health): State<Arc<dyn Health>>) -> impl IntoResponse {
+async fn metrics(State(probed): State<Probed>) -> impl IntoResponse {
     let mut page = Page::default();
-    page.gauge("ready", readiness(&health).await.is_ok().into());
+    page.gauge("ready", readiness(&probed).await.is_ok().into());
     (
         [(header::CONTENT_TYPE, "text/plain; version=0.0.4")],
-        health.metrics() + &page.done(),
+        probed.health.metrics() + &page.done(),
     )
 }
 

@@ -3,7 +3,7 @@
 //! A new loop needs a module here, its state in `Leader`, a line in `LeaderDuties::loops`, and an arm
 //! in `effect` for each effect that wakes it.
 
-mod batch;
+pub(crate) mod batch;
 mod claim;
 mod direct;
 mod effect;

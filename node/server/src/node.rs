@@ -12,7 +12,7 @@ use crate::access::{Callers, Security};
 use crate::api::{Admin, Services};
 use crate::clock::{Clock, RealClock};
 use crate::entropy::{Entropy, OsEntropy};
-use crate::http::{Pages, Web};
+use crate::http::{Pages, Probed, Web};
 use crate::leader::outgoing::http::HttpOutbound;
 use crate::open_files::{self, ConnectionLimits, Ports};
 use crate::shard::{Seed, Shard, ShardParts, StateRecord};
@@ -369,13 +369,21 @@ impl Node {
         let mut grpc = None;
         if grpc_listener.is_some() || http.is_some() {
             shard.set_outbound(Arc::new(HttpOutbound::default()));
-            let services = Services::new(shard.clone(), admin, &security, callers.clone()).await;
+            let services =
+                Services::new(shard.clone(), admin.clone(), &security, callers.clone()).await;
             if let Some(http) = http {
-                let health =
-                    NodeHealth::new(raft.clone(), shard.clone(), counters, ports, &security);
+                let heartbeat = environment.timing.heartbeat;
+                let parts = (raft.clone(), shard.clone(), counters);
+                let health = Arc::new(NodeHealth::new(parts, ports, &security, heartbeat));
                 let address = client_address(&options, raft.peer());
                 let web = Web::of_node(&services.stack, &shard, raft.peer(), address, &security);
-                pages.open(Arc::new(health), web, callers, watchdog.clone());
+                pages.open(
+                    Probed::new(health, heartbeat),
+                    admin,
+                    web,
+                    callers,
+                    watchdog.clone(),
+                );
                 let served = async { http.await.map_err(io::Error::other)? };
                 tasks.push(watchdog.task("HTTP port", fail_on_error(served)));
             }

@@ -8,7 +8,7 @@ mod progress;
 mod survivor;
 
 pub use progress::Progress;
-pub use survivor::{SurvivorError, restore_from_data_dir};
+pub use survivor::{SurvivorError, restore_from_data_dir, restore_survivor_with_keys};
 
 use crate::entropy::Entropy;
 use crate::shard::{StateRecord, View, convert_changes};
@@ -18,6 +18,7 @@ use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, mpsc};
 use std::thread;
+use steadfast_engine::read::api_key::{self, StoredApiKey};
 use steadfast_engine::restore::{OpenRuns, new_cluster, void_activities, void_workflow_task};
 use steadfast_engine::{Fault, Timestamp, read::namespace};
 use steadfast_raft::{Peer, Position, restored_log};
@@ -114,6 +115,16 @@ pub fn restore(
     entropy: &dyn Entropy,
     options: RestoreOptions,
 ) -> Result<Restored, RestoreError> {
+    restore_with_keys(disk, index, entropy, options).map(|(restored, _)| restored)
+}
+
+/// As [`restore`], and also returns the API keys of the new cluster.
+pub fn restore_with_keys(
+    disk: &Arc<dyn Disk>,
+    index: &Arc<dyn IndexFactory>,
+    entropy: &dyn Entropy,
+    options: RestoreOptions,
+) -> Result<(Restored, Vec<StoredApiKey>), RestoreError> {
     let backup = Backup::open(disk.clone(), &options.backup)?;
     let data_dirs = new_data_dirs(&**disk, &options)?;
     let restored = write_data_dirs(disk, index, entropy, options, &backup, data_dirs.clone());
@@ -167,7 +178,7 @@ fn write_data_dirs(
     mut options: RestoreOptions,
     backup: &Backup,
     data_dirs: BTreeMap<u64, PathBuf>,
-) -> Result<Restored, RestoreError> {
+) -> Result<(Restored, Vec<StoredApiKey>), RestoreError> {
     let backed_up_at = backup.manifest().position.ok_or(RestoreError::Empty)?;
     let mut first: Option<(State, NewCluster)> = None;
     for (id, peer) in &mut options.members {
@@ -205,8 +216,10 @@ fn write_data_dirs(
                 .collect(),
         })?;
     }
-    let (_, begun) = first.ok_or(RestoreError::Empty)?;
-    Ok(Restored {
+    let (state, begun) = first.ok_or(RestoreError::Empty)?;
+    // The engine limits the number of keys.
+    let keys = api_key::page(&state.view(), "", usize::MAX)?;
+    let restored = Restored {
         cluster_id: begun.cluster_id,
         from_cluster_id: begun.from_cluster_id,
         backed_up_at,
@@ -214,7 +227,8 @@ fn write_data_dirs(
         time: begun.time,
         open_runs: begun.open_runs,
         data_dirs,
-    })
+    };
+    Ok((restored, keys))
 }
 
 fn file_bytes(manifest: &Manifest) -> u64 {

@@ -8,6 +8,7 @@ pub(super) use series::refuse_series;
 use crate::cli::cluster::{Admin, ask_any, leader_of};
 use crate::cli::remote::RemoteArgs;
 use crate::cli::{Failure, Output, one_thread_runtime, released, say};
+pub(super) use origin::{Access, access_of};
 use origin::{Origin, SUMMARY, check_cluster, replace_file};
 use series::Keep;
 use std::collections::BTreeMap;
@@ -222,6 +223,7 @@ async fn copy(args: &Job<'_>) -> Result<(BackupWriter, Summary), Failure> {
         bytes_per_second: args.mib_per_second << 20,
         held,
     };
+    let access = Access::of(&near.options);
     let mut parts = begin(near, request).await?;
     let head = match next(&mut parts).await? {
         Some(Part::Head(head)) => head,
@@ -241,6 +243,7 @@ async fn copy(args: &Job<'_>) -> Result<(BackupWriter, Summary), Failure> {
     };
     let mut writer = writer.map_err(Failure::failed)?;
     let origin = Origin {
+        access,
         cluster_id: head.cluster_id,
         node_id: head.node_id,
     };

@@ -14,6 +14,8 @@ use steadfast_server::access::api_key;
 
 const DAY: Duration = Duration::from_secs(24 * 3_600);
 const CA_DAYS: u32 = 3_650;
+/// The file that keeps the values of `--name`.
+const NAMES: &str = "shared-names";
 /// Commands on a node's own machine use these names.
 const LOOPBACK: [&str; 3] = ["localhost", "127.0.0.1", "::1"];
 
@@ -33,7 +35,8 @@ pub struct CertsArgs {
     #[arg(long, env = "STEADFAST_HOST", value_delimiter = ',', value_name = "HOST",
           required_unless_present = "client", value_parser = hosts)]
     pub(crate) host: Vec<String>,
-    /// Add this name to each server certificate, such as that of a load balancer; repeatable
+    /// Add this name to each server certificate, such as that of a load balancer; repeatable. A run
+    /// without it keeps the earlier names
     #[arg(long, env = "STEADFAST_NAME", value_delimiter = ',', value_parser = host)]
     pub(crate) name: Vec<String>,
     /// Make one more client certificate, with this name; repeatable
@@ -69,8 +72,21 @@ fn hosts(text: &str) -> Result<String, String> {
 
 /// Writes the files, and says what to do with them.
 pub fn run(args: &CertsArgs) -> Result<(), Failure> {
-    write(args)?;
+    let had_ca = args.certs_dir.join("ca.pem").exists();
+    let names = write(args)?;
     let dir = args.certs_dir.display();
+    say(&match had_ca {
+        true => format!("kept the CAs and the admin key in {dir}"),
+        false => {
+            format!("made new CAs and a new admin key in {dir}; no running cluster trusts them")
+        }
+    });
+    if !names.is_empty() && !args.host.is_empty() {
+        say(&format!(
+            "the server certificates also have the names {}",
+            names.join(", ")
+        ));
+    }
     for hosts in &args.host {
         let first = hosts.split('+').next().unwrap_or_default();
         say(&format!(
@@ -91,9 +107,25 @@ pub fn run(args: &CertsArgs) -> Result<(), Failure> {
     Ok(())
 }
 
-pub(crate) fn write(args: &CertsArgs) -> Result<(), Failure> {
+/// Returns the names of `--name`, or without any those of an earlier run. Clients check these
+/// names, so the certificate of a new node needs them too.
+fn shared_names(args: &CertsArgs) -> Result<Vec<String>, Failure> {
+    let path = args.certs_dir.join(NAMES);
+    if !args.name.is_empty() {
+        save(&args.certs_dir, NAMES, &(args.name.join("\n") + "\n"))?;
+    } else if path.exists() {
+        let text = steadfast_server::config::read_text(&path)?;
+        let names: Result<_, _> = text.split_whitespace().map(host).collect();
+        return names.map_err(|why| Failure::Usage(format!("{}: {why}", path.display())));
+    }
+    Ok(args.name.clone())
+}
+
+/// Returns the names that all server certificates share.
+pub(crate) fn write(args: &CertsArgs) -> Result<Vec<String>, Failure> {
     let dir = &args.certs_dir;
     let (ca, peer_ca) = (Ca::open(dir, "ca")?, Ca::open(dir, "peer-ca")?);
+    let names = shared_names(args)?;
     if !dir.join("admin-key").exists() {
         let (_, key) = api_key::from_random(rand::random());
         save(dir, "admin-key", &(key + "\n"))?;
@@ -111,7 +143,7 @@ pub(crate) fn write(args: &CertsArgs) -> Result<(), Failure> {
     for hosts in &args.host {
         let own: Vec<String> = hosts.split('+').map(str::to_owned).collect();
         let folder = dir.join(&own[0]);
-        let mut all = [&own[..], &args.name, &LOOPBACK.map(str::to_owned)].concat();
+        let mut all = [&own[..], &names, &LOOPBACK.map(str::to_owned)].concat();
         all.sort();
         all.dedup();
         ca.issue(
@@ -128,7 +160,7 @@ pub(crate) fn write(args: &CertsArgs) -> Result<(), Failure> {
         save(&folder, "ca.pem", &ca.pem)?;
         save(&folder, "peer-ca.pem", &peer_ca.pem)?;
     }
-    Ok(())
+    Ok(names)
 }
 
 struct Ca {
@@ -224,6 +256,21 @@ mod tests {
     use super::*;
     use rand::seq::IndexedRandom;
     use rand::{Rng, SeedableRng};
+
+    #[test]
+    fn a_later_run_keeps_the_shared_names_until_it_gives_others() {
+        let folder = tempfile::tempdir().unwrap();
+        for (given, used) in [("", ""), ("a b", "a b"), ("", "a b"), ("c", "c")] {
+            let args = CertsArgs {
+                certs_dir: folder.path().to_owned(),
+                host: vec!["node".to_owned()],
+                name: given.split_whitespace().map(str::to_owned).collect(),
+                client: Vec::new(),
+                days: 1,
+            };
+            assert_eq!(write(&args).unwrap().join(" "), used);
+        }
+    }
 
     #[test]
     fn a_random_host_is_refused_or_names_one_folder_and_fits_a_certificate() {

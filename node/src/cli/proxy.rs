@@ -6,9 +6,12 @@
 
 pub mod backend;
 pub mod front;
+mod members;
 mod resets;
 
-use crate::cli::{Failure, one_thread_runtime, released, say, wait_for_stop_signal, watched};
+use crate::cli::{
+    Failure, one_thread_runtime, released, remote, say, wait_for_stop_signal, watched,
+};
 use backend::{Backend, Backends, Lane};
 use steadfast_net::Dialer;
 use steadfast_server::config;
@@ -42,6 +45,9 @@ pub(crate) struct MoreArgs {
     /// Probe the nodes by HTTPS, and trust the CAs of this file. The TLS of clients passes through
     #[arg(long, env = "STEADFAST_TLS_CA_PATH", value_name = "FILE")]
     tls_ca_path: Option<std::path::PathBuf>,
+    /// Ask the nodes for the members with the key in this file; it needs temporal-system:read
+    #[arg(long, env = "STEADFAST_API_KEY_FILE", value_name = "FILE")]
+    api_key_file: Option<std::path::PathBuf>,
 }
 
 fn backend(text: &str) -> Result<Backend, String> {
@@ -72,7 +78,17 @@ pub(super) fn run_with(args: ProxyArgs, more: MoreArgs) -> Result<(), Failure> {
         dialer
             .check()
             .map_err(|error| Failure::Usage(error.to_string()))?;
-        let backends = Backends::watch_with(args.node, dialer, stop.clone());
+        let api_key = more
+            .api_key_file
+            .as_deref()
+            .map(config::read_text)
+            .transpose()?;
+        let backends = Backends::watch_with(args.node, dialer.clone(), stop.clone());
+        let learner = members::Learner {
+            backends: backends.clone(),
+            dialer,
+            api_key: api_key.as_deref().map(remote::first_line),
+        };
         let address = listener.local_addr().map_err(Failure::failed)?;
         say(&format!(
             "steadfast proxy: {address} connects clients to {} nodes",
@@ -85,6 +101,7 @@ pub(super) fn run_with(args: ProxyArgs, more: MoreArgs) -> Result<(), Failure> {
         };
         tokio::select! {
             ended = wait_for_stop_signal() => ended.map_err(Failure::failed)?,
+            () = learner.run() => {}
             () = front.serve(listener, stop.clone()) => {}
         }
         stop.cancel();

@@ -181,6 +181,9 @@ pub(crate) fn failure(address: &str, status: &tonic::Status) -> Failure {
         .clone()
         .any(|cause| cause.is::<tonic::ConnectError>());
     Failure::Failed(match causes.last() {
+        Some(cause) if cause.to_string().contains("NoApplicationProtocol") => {
+            format!("{address} is a Raft port; use the gRPC port of the node (7233 by default)")
+        }
         Some(cause) if connects => format!("cannot connect to {address}: {cause}"),
         Some(_) | None if status.message().is_empty() => {
             format!("{address} is not the gRPC port of a node (7233 by default)")

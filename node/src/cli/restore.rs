@@ -1,10 +1,12 @@
 //! `steadfast restore`: creates the data directories of a new cluster from a backup, or from the data
 //! directory of a surviving node.
 
+mod protection;
 mod start_command;
 
 use crate::cli::server::host_with_port_of;
 use crate::cli::{Failure, Output, backup, released, say};
+use protection::Protection;
 use start_command::start_command;
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
@@ -12,7 +14,9 @@ use steadfast_engine::ENGINE_VERSION;
 use steadfast_raft::Peer;
 use steadfast_server::config::{self, ConfigError};
 use steadfast_server::node::Environment;
-use steadfast_server::restore::{RestoreOptions, Restored, restore, restore_from_data_dir};
+use steadfast_server::restore::{
+    RestoreOptions, Restored, restore_survivor_with_keys, restore_with_keys,
+};
 use steadfast_storage::directory::IDENTITY;
 
 /// The addresses on which a node listens by default.
@@ -162,6 +166,7 @@ pub(super) fn run_with(args: &RestoreArgs, more: &MoreArgs) -> Result<(), Failur
     check_addresses(&members)?;
     config::check_cluster_name(&args.cluster_name)?;
     let environment = Environment::real().map_err(Failure::failed)?;
+    let access = backup::access_of(&source);
     let options = RestoreOptions {
         backup: source,
         out: args.out.clone(),
@@ -169,9 +174,9 @@ pub(super) fn run_with(args: &RestoreArgs, more: &MoreArgs) -> Result<(), Failur
         members: members.clone(),
         engine_version: args.test_engine_version.unwrap_or(ENGINE_VERSION),
     };
-    let restored = if more.from_data_dir.is_some() {
+    let (restored, keys) = if more.from_data_dir.is_some() {
         let fenced = more.i_have_fenced.iter().copied().collect();
-        restore_from_data_dir(&environment, options, &fenced).map_err(Failure::failed)?
+        restore_survivor_with_keys(&environment, options, &fenced).map_err(Failure::failed)?
     } else {
         let Environment {
             disk,
@@ -179,9 +184,10 @@ pub(super) fn run_with(args: &RestoreArgs, more: &MoreArgs) -> Result<(), Failur
             entropy,
             ..
         } = &environment;
-        restore(disk, index, &**entropy, options).map_err(Failure::failed)?
+        restore_with_keys(disk, index, &**entropy, options).map_err(Failure::failed)?
     };
-    print_result(args, more, &members, &restored);
+    let protection = Protection::new(access, keys, restored.time);
+    print_result(args, more, &members, &restored, &protection);
     Ok(())
 }
 
@@ -190,6 +196,7 @@ fn print_result(
     more: &MoreArgs,
     members: &BTreeMap<u64, Peer>,
     restored: &Restored,
+    protection: &Protection,
 ) {
     if args.output == Output::Json {
         let dirs: BTreeMap<String, String> = restored
@@ -204,6 +211,7 @@ fn print_result(
             "from_index": restored.backed_up_at.index,
             "open_runs": restored.open_runs,
             "data_dirs": dirs,
+            "valid_api_keys": protection.key_ids(),
         });
         return say(&json.to_string());
     }
@@ -221,10 +229,10 @@ fn print_result(
     if more.from_data_dir.is_some() {
         say("changes that the old cluster acknowledged without that node are missing");
     }
-    say("the API keys are restored; add the options for TLS and access control if you use them");
+    protection.advice().iter().for_each(|line| say(line));
     say("copy each data directory to its machine, then start the nodes:");
     for (id, dir) in &restored.data_dirs {
         let command = start_command(*id, dir, &args.cluster_name, members);
-        say(&format!("  {command}"));
+        say(&format!("  {command}{}", protection.options()));
     }
 }

@@ -351,8 +351,9 @@ async fn serve(
     files: reload::Files,
     audit_watchdog: Watchdog,
 ) -> Result<(), Failure> {
-    // A node without such files ends on SIGHUP, as other programs do.
-    let hangups = (!files.are_none()).then(|| signal(SignalKind::hangup()));
+    // A node without such files ends on SIGHUP, as other programs do, but not on `systemctl reload`.
+    let is_unit = std::env::var("SYSTEMD_EXEC_PID") == Ok(std::process::id().to_string());
+    let hangups = (is_unit || !files.are_none()).then(|| signal(SignalKind::hangup()));
     let hangups = hangups.transpose().map_err(Failure::failed)?;
     let security = files.security.clone();
     let id = identity.node_id;

@@ -77,8 +77,8 @@ pub enum DirectoryError {
     /// acknowledged. The node must not return under its id.
     #[error(
         "the log of node {node_id} in {} is missing, empty or without the node's vote, but the \
-         node had one: what it had promised is lost, so it must not run under this id again; put \
-         the log back, or remove the node from the cluster (`steadfast cluster remove --member \
+         node had one: what it had promised is lost, so it must not run under this id again; check \
+         the mount and put the log back, or remove the node from the cluster (`steadfast cluster remove --member \
          {node_id}`) and start one with a new --node-id, an empty --data-dir and --join",
         dir.display()
     )]

@@ -396,7 +396,7 @@ impl<R: Record> StateStore<R> {
     /// When the disk cannot report its free space.
     pub fn space(&self) -> io::Result<FreeSpace> {
         let space = self.shared().disk.space(&self.shared().dir)?;
-        Ok(Room::new(space, self.shared().options.min_free_bytes).free_space())
+        Ok(Room::of(space, self.shared()).free_space())
     }
 
     /// Stops the keeper. The log still has the frozen changes that are not durable.

@@ -12,6 +12,8 @@ use steadfast::clock::{Clock, RealClock};
 use steadfast::node::{Environment, Node, NodeOptions};
 use steadfast::telemetry::Page;
 use steadfast_proto::internal::raft::v1::frame::Body;
+use steadfast_proto::temporal::workflowservice::v1::StartBatchOperationRequest;
+use steadfast_proto::temporal::workflowservice::v1::start_batch_operation_request::Operation;
 use steadfast_proto::temporal::workflowservice::v1::workflow_service_server::WorkflowService;
 use steadfast_raft::transport::memory::MemoryNetwork;
 use steadfast_raft::transport::{Frame, LANE_FRAMES, Lane, LinkError, Transport, Wire};
@@ -102,6 +104,50 @@ async fn a_node_whose_disk_is_85_percent_full_serves_and_restarts_while_a_merge_
         metric(&node, "steadfast_merges_total") > 0
     })
     .await;
+    node.stop().await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_node_that_refuses_work_has_room_for_what_it_has_accepted() {
+    // The overlay of this budget is larger than the whole disk.
+    let (disk, mut environment) = (SimulatedDisk::new(), environment());
+    environment.disk = Arc::new(disk.clone());
+    environment.sizes.mark_every = Duration::from_secs(86_400);
+    environment.sizes.segment_bytes = 64 << 10;
+    disk.set_capacity(10 << 20);
+    let node = leader(&environment).await;
+    let service = steadfast::api::services(node.shard().clone());
+    let mut accepted = 0;
+    let refusal = loop {
+        let request = tonic::Request::new(start_request(accepted, 50_000));
+        match service.start_workflow_execution(request).await {
+            Ok(_) => accepted += 1,
+            Err(refusal) => break refusal,
+        }
+        sleep(Duration::from_millis(100)).await;
+    };
+    assert_eq!(refusal.message(), "the disk is nearly full");
+    assert!(accepted > 80, "{accepted}");
+    node.shard().take_mark().await.unwrap();
+
+    disk.set_capacity(disk.files().iter().map(|(_, len)| len).sum::<u64>() * 103 / 100);
+    sleep(Duration::from_secs(2)).await;
+    assert_eq!(metric(&node, "steadfast_disk_low"), 1);
+    let deletion = StartBatchOperationRequest {
+        namespace: "default".into(),
+        job_id: "free".into(),
+        reason: "room".into(),
+        visibility_query: "WorkflowId = 'w1'".into(),
+        operation: Some(Operation::DeletionOperation(Default::default())),
+        ..Default::default()
+    };
+    let deletion = service.start_batch_operation(tonic::Request::new(deletion));
+    deletion.await.unwrap();
+    drop(service);
+    node.stop().await;
+    let node = leader(&environment).await;
+    let failure = timeout(PATIENCE / 10, node.failed()).await;
+    assert!(failure.is_err(), "{failure:?}");
     node.stop().await;
 }
 

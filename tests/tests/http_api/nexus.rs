@@ -119,13 +119,9 @@ async fn a_follower_serves_starts_and_cancellations_to_the_writers_of_the_namesp
 
     let mut worker = secured.service(leader, &secured.admin_key);
     let start = format!("POST {by_endpoint}/a%2Fb/charge?callback=https%3A%2F%2Fc");
-    let headers = [
-        &writer,
-        JSON,
-        "Cookie: k",
-        "Nexus-Callback-A: b",
-        "X-Own: c",
-    ];
+    let prefixed = format!("Grpc-Metadata-{writer}");
+    let more = "A: b\r\n".repeat(150) + "Cookie: k\r\nNexus-Callback-A: b";
+    let headers = [&writer, &prefixed, &more, JSON, "X-Own: c"];
     let waiting = port.begin(&start, &headers, "[1.50]").await;
     let task = worker.poll_nexus_task_queue(poll("own")).await.unwrap();
     let (task, start) = (task.get_ref(), start_of(task.get_ref()));
@@ -137,7 +133,9 @@ async fn a_follower_serves_starts_and_cancellations_to_the_writers_of_the_namesp
         (&*request.endpoint, &*request.header["x-own"]),
         ("shop", "c")
     );
-    for hidden in "authorization cookie content-type nexus-callback-a".split(' ') {
+    for hidden in
+        "authorization grpc-metadata-authorization cookie content-type nexus-callback-a".split(' ')
+    {
         assert!(!request.header.contains_key(hidden), "{hidden}");
     }
     let (payload, links) = (start.payload.clone(), Vec::new());

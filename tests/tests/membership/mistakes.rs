@@ -25,13 +25,20 @@ fn join_like(cluster: &Cluster, like: u64, at: &str) -> Result<Program, Error> {
 async fn each_node_lists_the_configuration() -> Result<(), Error> {
     let cluster = Cluster::start(3).await?;
     let key = "limit.historyCount.error";
-    until_done(&cluster, 1, &["config", "set", key, "77"]).await?;
+    let set = until_done(&cluster, 1, &["config", "set", key, "77"]).await?;
+    assert!(set.err.contains("terminates each running"), "{set:?}");
     for id in 1..=3 {
         let list = until_done(&cluster, id, &["config", "list"]).await?;
         assert_eq!(list.out, format!("{key} = 77\n"));
         let value = until_done(&cluster, id, &["config", "get", key]).await?;
         assert_eq!(value.out, "77\n");
     }
+    let mistyped = until_done(&cluster, 1, &["config", "set", &key[1..], "1"]).await?;
+    assert!(mistyped.out.contains(&format!("did you mean {key}?")));
+    let other = format!("--member-raft-address={}", cluster.addresses(3).raft);
+    let update = command(&cluster, 1, &["update-member", "--member=2", &other]);
+    let line = steadfast(&update).await?.refused()?;
+    assert!(line.contains("is node 3"), "{line}");
     Ok(())
 }
 
@@ -95,7 +102,9 @@ async fn a_new_node_takes_the_directory_and_the_address_of_a_lost_one_quietly() 
     std::fs::remove_dir_all(cluster.data_dir(2))?;
     cluster.restart(2)?;
     let (_, words) = cluster.wait_for_end(2).await?;
-    assert!(words.contains("empty the --data-dir"), "{words}");
+    let places =
+        ["check the path", "remove node 2", "empty the --data-dir"].map(|it| words.find(it));
+    assert!(places[0].is_some() && places.is_sorted(), "{words}");
     // The failed start has left an identity, and the others still look for node 2 at this address.
     let node = join_like(&cluster, 2, &cluster.addresses(1).raft)?;
     until_done(&cluster, 1, &["promote", "--member", "4"]).await?;

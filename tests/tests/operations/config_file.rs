@@ -1,7 +1,7 @@
 //! Temporal's file of dynamic configuration, and rate limits.
 
 use crate::operations::LIMIT;
-use steadfast_proto::temporal::common::v1::{RetryPolicy, WorkflowType};
+use steadfast_proto::temporal::common::v1::{RetryPolicy, WorkflowExecution, WorkflowType};
 use steadfast_proto::temporal::history::v1::history_event::Attributes;
 use steadfast_proto::temporal::taskqueue::v1::TaskQueue;
 use steadfast_proto::temporal::workflowservice::v1 as wire;
@@ -182,4 +182,47 @@ async fn a_rate_limit_holds_for_one_namespace_on_all_nodes_and_names_its_key() -
     );
     config(&cluster, 1, &["unset", "frontend.rps"]).await?;
     Ok(start(&cluster, 1, "default", 0).await.map(drop)?)
+}
+
+#[tokio::test]
+async fn polls_end_within_the_configured_intervals() -> Result<(), Error> {
+    let text = "matching.longPollExpirationInterval:
+  - value: 1s
+    constraints: {taskQueueName: orders}
+history.longPollExpirationInterval:
+  - value: 1s
+    constraints: {namespace: small}
+";
+    let (cluster, _file) = cluster_with(text).await?;
+    let follower = cluster.leader().await? % 3 + 1;
+    let mut service = cluster.service(follower).await?;
+    let mut poll = Request::new(wire::PollActivityTaskQueueRequest {
+        namespace: "small".to_owned(),
+        task_queue: queue(),
+        ..Default::default()
+    });
+    poll.set_timeout(2 * LIMIT);
+    // Without the keys, the waits take 60 s and 20 s.
+    let polled = tokio::time::timeout(LIMIT, service.poll_activity_task_queue(poll)).await;
+    assert!(polled.unwrap()?.get_ref().task_token.is_empty());
+    let request = wire::GetWorkflowExecutionHistoryRequest {
+        namespace: "small".to_owned(),
+        execution: Some(WorkflowExecution {
+            workflow_id: start(&cluster, follower, "small", 1).await?,
+            run_id: String::new(),
+        }),
+        wait_new_event: true,
+        history_event_filter_type: 2,
+        ..Default::default()
+    };
+    let read = service.get_workflow_execution_history(request);
+    let read = tokio::time::timeout(LIMIT * 3 / 8, read).await;
+    assert!(!read.unwrap()?.get_ref().next_page_token.is_empty());
+    let wrong = ["set", "history.longPollExpirationInterval", "soon"];
+    let refusal = config(&cluster, 1, &wrong).await.unwrap_err();
+    assert!(
+        refusal.to_string().contains("expected a duration"),
+        "{refusal}"
+    );
+    Ok(())
 }

@@ -55,6 +55,30 @@ async fn a_revocation_ends_the_waiting_polls_and_the_next_call_on_each_node() {
 }
 
 #[tokio::test]
+async fn a_waiting_poll_ends_when_its_key_expires_or_leaves_the_admin_file() {
+    let secured = Secured::start(1, &[]).await;
+    let (id, short) = api_key::from_random([7; 38]);
+    let request = admin::CreateApiKeyRequest {
+        id,
+        secret_hash: api_key::hash(&short).into(),
+        owner: "short".to_owned(),
+        roles: vec!["own:worker".to_owned()],
+        lifetime_seconds: 3,
+    };
+    let mut admin = AdminServiceClient::new(secured.connection(1, &secured.admin_key));
+    admin.create_api_key(request).await.unwrap();
+    let [expiring, removed] = [&short, &secured.admin_key].map(|key| {
+        let mut worker = secured.service(1, key);
+        tokio::spawn(async move { worker.poll_workflow_task_queue(poll("own")).await })
+    });
+    let answer = timeout(LIMIT, expiring).await.unwrap().unwrap();
+    assert_eq!(denial(&answer), Some("The API key has expired."));
+    std::fs::write(secured.certs.join("admin-key"), "").unwrap();
+    let answer = timeout(LIMIT, removed).await.unwrap().unwrap();
+    assert_eq!(denial(&answer), Some("The API key is not known."));
+}
+
+#[tokio::test]
 async fn a_compressed_request_above_the_limit_is_too_large_and_not_forbidden() {
     let secured = Secured::start(1, &[]).await;
     let key = secured.key(1, "own:write").await;
@@ -195,6 +219,16 @@ async fn the_audit_log_says_who_did_what_but_has_no_payload_and_no_key() {
         writer.start_workflow_execution(request).await.ok();
     }
     writer.describe_namespace(describe("own")).await.unwrap();
+    let by_hand = wire::RespondActivityTaskCompletedByIdRequest {
+        namespace: "own".to_owned(),
+        workflow_id: "payment".to_owned(),
+        activity_id: "1".to_owned(),
+        ..Default::default()
+    };
+    writer
+        .respond_activity_task_completed_by_id(by_hand)
+        .await
+        .unwrap_err();
     secured.run(leader, &["key", "revoke", &key]).await;
     let mut revoked = secured.service(leader, &key);
     assert!(denial(&revoked.describe_namespace(describe("own")).await).is_some());
@@ -223,6 +257,14 @@ async fn the_audit_log_says_who_did_what_but_has_no_payload_and_no_key() {
     let created = ["admin key file", "", "CreateApiKey", "", id, "Ok"];
     let expected = [
         created,
+        [
+            "own:write",
+            id,
+            "RespondActivityTaskCompletedById",
+            "own",
+            "payment",
+            "NotFound",
+        ],
         started("own", "Ok"),
         started("other", "PermissionDenied"),
         ["admin key file", "", "RevokeApiKey", "", id, "Ok"],
@@ -230,6 +272,6 @@ async fn the_audit_log_says_who_did_what_but_has_no_payload_and_no_key() {
     ];
     // Two nodes write the file, so the order can differ.
     let has = |line: &[&str; 6]| lines.iter().any(|found| found == line);
-    assert!(lines.len() == 5 && expected.iter().all(has), "{lines:?}");
+    assert!(lines.len() == 6 && expected.iter().all(has), "{lines:?}");
     assert!(!text.contains("secret") && !text.contains("sfk_"), "{text}");
 }

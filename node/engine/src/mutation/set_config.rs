@@ -3,7 +3,9 @@
 use super::handler::{Handler, Source};
 use super::settings_size;
 use crate::budget::{self, BUDGET_KEY, MUTATION_STEPS};
-use crate::limits::{Resolved, check_entries, check_value, is_never_zero, limits_of};
+use crate::limits::{
+    Resolved, check_entries, check_value, is_checked_by_shell, is_never_zero, limits_of,
+};
 use crate::read::namespace;
 use crate::reply::{Refusal, Reply, Stop};
 use crate::rules::Rule;
@@ -25,6 +27,13 @@ impl Handler for SetConfig<'_> {
         // Under the rule, `apply` makes these checks for each entry of a list.
         if !namespace::meta(tables)?.follows(Rule::ScopedConfig) {
             self.check_plain_value()?;
+        }
+        if let Some(json) = self
+            .value
+            .as_ref()
+            .filter(|_| is_checked_by_shell(self.key))
+        {
+            check_entries(self.key, json).map_err(Refusal::InvalidArgument)?;
         }
         settings_size::check(tables, self, "the dynamic configuration")
     }
@@ -63,10 +72,10 @@ pub(super) fn change_config<'a>(
     set: &mut WriteSet<'_>,
     changes: impl IntoIterator<Item = (&'a str, Option<&'a str>)>,
 ) -> Result<(), Stop> {
-    let check = if set.follows(Rule::ScopedConfig) {
-        check_entries
-    } else {
-        check_value
+    let is_scoped = set.follows(Rule::ScopedConfig);
+    let check = |key, json| match is_scoped && !is_checked_by_shell(key) {
+        true => check_entries(key, json),
+        false => check_value(key, json),
     };
     let mut raw = namespace::settings(set)?;
     for (key, json) in changes {

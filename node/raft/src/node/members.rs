@@ -71,6 +71,16 @@ impl RaftNode {
             false => peer_of(&self.ask_node(id, address).await?),
         };
         if peer.raft_address != address {
+            let mut others = self
+                .members()
+                .peers
+                .into_iter()
+                .filter(|(other, _)| *other != id);
+            if let Some((other, _)) = others.find(|(_, peer)| peer.raft_address == address) {
+                return Err(MembershipError::Refused(format!(
+                    "{address} is node {other}; check the address"
+                )));
+            }
             return Err(MembershipError::Refused(format!(
                 "node {id} says that its Raft address is {}; start it with \
                  --advertise-raft-address {address}",

@@ -29,6 +29,8 @@ const RETRY_PAUSE: Duration = Duration::from_secs(5);
 pub(crate) struct Line {
     pub(crate) time: String,
     pub(crate) address: String,
+    /// The header `x-forwarded-for`. Only a proxy that replaces it makes it trustworthy.
+    pub(crate) forwarded_for: String,
     /// The owner of the API key, or the subject of the token.
     pub(crate) caller: String,
     pub(crate) key_id: String,
@@ -64,7 +66,12 @@ pub(crate) struct Reserved(OwnedPermit<Message>);
 
 impl Reserved {
     pub(crate) fn write(self, mut line: Line) {
-        for text in [&mut line.caller, &mut line.namespace, &mut line.id] {
+        for text in [
+            &mut line.caller,
+            &mut line.namespace,
+            &mut line.id,
+            &mut line.forwarded_for,
+        ] {
             text.truncate(text.floor_char_boundary(TEXT_BYTES_MAX));
             text.shrink_to_fit();
         }

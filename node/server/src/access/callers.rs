@@ -14,13 +14,15 @@ use steadfast_net::Dialer;
 use steadfast_proto::internal::admin::v1 as wire;
 use steadfast_proto::internal::admin::v1::admin_service_client::AdminServiceClient;
 use tokio::sync::Semaphore;
-use tokio::time::timeout;
+use tokio::time::{sleep, timeout};
 use tonic::transport::Channel;
 
 /// Limits the keys that this node looks up at the leader at once. Strangers can cause such lookups.
 const LOOKUPS_MAX: usize = 256;
 /// The leader itself waits up to two seconds for its majority.
 const LOOKUP_LIMIT: Duration = Duration::from_secs(3);
+/// A waiting call checks its credential at most this often.
+const CHECK_INTERVAL: Duration = Duration::from_millis(500);
 const NANOS: i64 = 1_000_000_000;
 
 /// A caller whose key or token is valid.
@@ -31,6 +33,8 @@ pub(crate) struct Caller {
     /// The id of an API key of the cluster.
     pub(crate) key_id: Option<String>,
     pub(crate) grants: Vec<Grant>,
+    /// The credential is valid at least until this time, unless it is revoked. `None` for no end.
+    pub(crate) valid_until_ms: Option<i64>,
 }
 
 impl Caller {
@@ -71,6 +75,9 @@ pub(crate) enum Denied {
     /// Must not look like a refusal, because workers end after a minute of refusals.
     #[error("cannot check the key or token now: {0}")]
     CannotTell(String),
+    /// As `CannotTell`, but the node has no fault. The issuer may have published the key just now.
+    #[error("cannot check the token now: no key set has had its `kid` so far")]
+    NewIssuerKey,
 }
 
 /// Identifies the callers of a node.
@@ -109,6 +116,8 @@ impl Callers {
                 name: "admin key file".to_owned(),
                 key_id: None,
                 grants: vec![Grant { namespace, role }],
+                // The key can leave the file at any time.
+                valid_until_ms: Some(0),
             }));
         }
         if let (Some(jwt), false) = (&self.access.jwt, token.starts_with(PREFIX)) {
@@ -130,6 +139,21 @@ impl Callers {
         self.accept(&key.ok_or(Denied::Unknown)?, &hash)
     }
 
+    /// Resolves when the credential of a waiting call has expired, or has left its file.
+    pub(crate) async fn refusal(&self, token: &str, caller: &Caller) -> Denied {
+        let Some(until_ms) = caller.valid_until_ms else {
+            return std::future::pending().await;
+        };
+        loop {
+            let left_ms = u64::try_from(until_ms.saturating_sub(self.shard.now_ms()));
+            sleep(Duration::from_millis(left_ms.unwrap_or(0)).max(CHECK_INTERVAL)).await;
+            match Box::pin(self.identify(token, false)).await {
+                Ok(_) | Err(Denied::CannotTell(_) | Denied::NewIssuerKey) => {}
+                Err(denied) => return denied,
+            }
+        }
+    }
+
     fn accept(&self, key: &ApiKey, hash: &Hash) -> Result<Arc<Caller>, Denied> {
         if !api_key::same(&key.secret_hash, hash) {
             return Err(Denied::Unknown);
@@ -139,6 +163,7 @@ impl Callers {
             name: key.owner.clone(),
             key_id: Some(key.id.clone()),
             grants: key.roles.iter().flat_map(|role| role.parse()).collect(),
+            valid_until_ms: key.expires_at.map(|at| at.0 / 1_000_000),
         }))
     }
 

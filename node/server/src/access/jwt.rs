@@ -146,6 +146,7 @@ impl Jwt {
         let subject = subject.filter(|subject| !subject.is_empty());
         let permissions = claims.get(&self.options.permissions_claim);
         let permissions = permissions.and_then(Value::as_array).into_iter().flatten();
+        let until = time("exp", f64::INFINITY)?;
         let caller = Caller {
             name: subject
                 .ok_or(Denied::Token("`sub` is missing or empty"))?
@@ -154,11 +155,12 @@ impl Jwt {
             grants: permissions
                 .filter_map(|permission| self.grant(permission.as_str()?))
                 .collect(),
+            valid_until_ms: until.is_finite().then_some((until * 1e3) as i64),
         };
         Ok(Checked {
             caller: Arc::new(caller),
             from: time("nbf", 0.0)?.max(time("iat", 0.0)?),
-            until: time("exp", f64::INFINITY)?,
+            until,
         })
     }
 

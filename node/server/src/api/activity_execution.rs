@@ -68,7 +68,7 @@ pub(crate) async fn describe_activity_execution(
     api: &Api,
     request: Request<wire::DescribeActivityExecutionRequest>,
 ) -> Result<wire::DescribeActivityExecutionResponse, Status> {
-    let deadline = Call::of(&request).activity_poll_deadline();
+    let deadline = Call::of(&request).activity_poll_deadline(api, &request.get_ref().namespace);
     let request = request.into_inner();
     if !request.long_poll_token.is_empty() && request.run_id.is_empty() {
         let text = "run id is required when long poll token is provided";
@@ -152,7 +152,7 @@ pub(crate) async fn poll_activity_execution(
     api: &Api,
     request: Request<wire::PollActivityExecutionRequest>,
 ) -> Result<wire::PollActivityExecutionResponse, Status> {
-    let deadline = Call::of(&request).activity_poll_deadline();
+    let deadline = Call::of(&request).activity_poll_deadline(api, &request.get_ref().namespace);
     let request = request.into_inner();
     let (namespace, run_id) = (&request.namespace, &request.run_id);
     let (_, run) = find(api, namespace, &request.activity_id, run_id).await?;

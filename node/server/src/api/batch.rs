@@ -2,6 +2,7 @@
 
 use super::status::{convert_fault, convert_refusal, invalid};
 use super::{Api, RequiredState, validate};
+use crate::leader::batch::fills_disk;
 use crate::shard::Class;
 use steadfast_engine::Mutation;
 use steadfast_engine::read::batch;
@@ -25,8 +26,13 @@ pub(crate) async fn start_batch_operation(
     readers
         .parse(&request.visibility_query, check_query)
         .await??;
+    let class = if fills_disk(&request) {
+        Class::Fills
+    } else {
+        Class::Drains
+    };
     let mutation = Mutation::StartBatchOperation(request.into());
-    api.propose_without_reply(Class::Fills, mutation).await?;
+    api.propose_without_reply(class, mutation).await?;
     Ok(wire::StartBatchOperationResponse {})
 }
 

@@ -1,17 +1,29 @@
 //! The properties of a call besides its message: deadline, client, poll.
 
+use super::Api;
 use super::status::invalid;
 use std::time::Duration;
-use steadfast_engine::id::PollId;
+use steadfast_engine::id::{PollId, TaskKind};
+use steadfast_engine::limits::{Scope, span_of};
+use steadfast_engine::read::namespace::setting_in;
 use tokio::time::Instant;
 use tonic::{Request, Status};
 
-/// Workers' polls wait this long at most (`matching.longPollExpirationInterval`).
-const WORKER_POLL: Duration = Duration::from_secs(60);
-/// Calls that wait for a standalone activity wait this long at most.
-const ACTIVITY_POLL: Duration = Duration::from_secs(60);
-/// History long polls wait this long at most (`history.longPollExpirationInterval`).
-const HISTORY_POLL: Duration = Duration::from_secs(20);
+/// The key that limits the polls of workers, and its default.
+const WORKER_POLL: (&str, Duration) = (
+    "matching.longPollExpirationInterval",
+    Duration::from_secs(60),
+);
+/// The same for reads of histories, and for updates.
+const HISTORY_POLL: (&str, Duration) = (
+    "history.longPollExpirationInterval",
+    Duration::from_secs(20),
+);
+/// The same for calls that wait for a standalone activity or Nexus operation.
+const ACTIVITY_POLL: (&str, Duration) = (HISTORY_POLL.0, Duration::from_secs(60));
+/// With shorter waits, idle workers would be busy. A follower ends a forwarded call after 90 s.
+const WAIT_MIN: Duration = Duration::from_secs(1);
+const WAIT_MAX: Duration = Duration::from_secs(85);
 /// A poll with a shorter deadline is refused, because it costs more than it helps.
 const SHORTEST_POLL: Duration = Duration::from_secs(2);
 /// An answer is sent this long before the caller's deadline, so that it arrives in time.
@@ -64,7 +76,17 @@ impl Call {
     }
 
     /// Returns until when a worker's poll waits. Refuses a deadline that is missing or too short.
-    pub(crate) fn worker_poll_deadline(&self) -> Result<Instant, Status> {
+    pub(crate) fn worker_poll_deadline(
+        &self,
+        api: &Api,
+        namespace: &str,
+        queue: (&str, TaskKind),
+    ) -> Result<Instant, Status> {
+        let queue = Some(queue);
+        self.checked_deadline(longest_wait(api, WORKER_POLL, &Scope { namespace, queue }))
+    }
+
+    fn checked_deadline(&self, longest: Duration) -> Result<Instant, Status> {
         let Some(deadline) = self.deadline else {
             return Err(invalid("Context timeout is not set."));
         };
@@ -73,27 +95,40 @@ impl Call {
         if deadline + grace < self.arrived + SHORTEST_POLL {
             return Err(Status::failed_precondition("Context timeout is too short."));
         }
-        Ok(self.ahead_of(deadline).min(self.arrived + WORKER_POLL))
+        Ok(self.ahead_of(deadline).min(self.arrived + longest))
     }
 
     /// Returns until when a history read waits.
-    pub(crate) fn history_poll_deadline(&self) -> Instant {
-        let longest = self.arrived + HISTORY_POLL;
-        self.deadline
-            .map_or(longest, |deadline| self.ahead_of(deadline).min(longest))
+    pub(crate) fn history_poll_deadline(&self, api: &Api, namespace: &str) -> Instant {
+        self.within_deadline(self.end_of_wait(api, HISTORY_POLL, namespace))
     }
 
     /// Returns until when a call waits for a standalone activity.
-    pub(crate) fn activity_poll_deadline(&self) -> Instant {
-        let longest = self.arrived + ACTIVITY_POLL;
-        self.deadline
-            .map_or(longest, |deadline| self.ahead_of(deadline).min(longest))
+    pub(crate) fn activity_poll_deadline(&self, api: &Api, namespace: &str) -> Instant {
+        self.within_deadline(self.end_of_wait(api, ACTIVITY_POLL, namespace))
     }
 
     /// Returns until when an update waits before the server reports its stage, and the caller's
     /// deadline.
-    pub(crate) fn update_deadlines(&self) -> (Instant, Option<Instant>) {
-        (self.arrived + HISTORY_POLL, self.deadline)
+    pub(crate) fn update_deadlines(
+        &self,
+        api: &Api,
+        namespace: &str,
+    ) -> (Instant, Option<Instant>) {
+        (
+            self.end_of_wait(api, HISTORY_POLL, namespace),
+            self.deadline,
+        )
+    }
+
+    fn end_of_wait(&self, api: &Api, key: (&str, Duration), namespace: &str) -> Instant {
+        let queue = None;
+        self.arrived + longest_wait(api, key, &Scope { namespace, queue })
+    }
+
+    fn within_deadline(&self, longest: Instant) -> Instant {
+        self.deadline
+            .map_or(longest, |deadline| self.ahead_of(deadline).min(longest))
     }
 
     /// Returns until when a query waits: the caller's own deadline.
@@ -107,6 +142,15 @@ impl Call {
         let whole = deadline.saturating_duration_since(self.arrived);
         self.arrived + whole.saturating_sub(ANSWER_AHEAD).max(whole / 2)
     }
+}
+
+fn longest_wait(api: &Api, (key, default): (&str, Duration), scope: &Scope<'_>) -> Duration {
+    // The call itself reports a state that cannot be read.
+    let value = setting_in(&api.shard.view(), key, scope).ok().flatten();
+    let span = value.as_ref().and_then(span_of);
+    span.map_or(default, |span| {
+        Duration::from_nanos(span.0.unsigned_abs()).clamp(WAIT_MIN, WAIT_MAX)
+    })
 }
 
 /// Parses a `grpc-timeout`: at most eight digits and a unit.
@@ -168,7 +212,7 @@ mod tests {
     async fn polls_answer_before_their_deadline() {
         let wait = |timeout| {
             let call = call(timeout);
-            call.worker_poll_deadline()
+            call.checked_deadline(WORKER_POLL.1)
                 .map(|deadline| deadline - call.arrived)
         };
         assert_eq!(

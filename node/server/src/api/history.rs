@@ -32,7 +32,7 @@ pub(crate) async fn get_workflow_execution_history(
     let mut target = validate::execution(&request.namespace, request.execution.as_ref())?;
     let token = token::read_history(&request.next_page_token, false)?;
     restrict_to_token(&mut target, token.as_ref())?;
-    let deadline = call.history_poll_deadline();
+    let deadline = call.history_poll_deadline(api, &request.namespace);
     let wants_close =
         request.history_event_filter_type == i32::from(HistoryEventFilterType::CloseEvent);
     let early = match wants_close {

@@ -139,7 +139,8 @@ pub(crate) async fn update_namespace(
     check_name(&request.namespace, &limits)?;
     let number = api.namespace_number(&request.namespace).await?;
     refuse_replication(&request)?;
-    api.propose(Class::Fills, Mutation::UpdateNamespace(request.into()))
+    // A shorter retention frees room, and a namespace has a limit of its size.
+    api.propose(Class::Drains, Mutation::UpdateNamespace(request.into()))
         .await?;
     let view = api.shard.view();
     let found = by_number(&view, number)?;

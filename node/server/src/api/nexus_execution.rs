@@ -93,7 +93,7 @@ pub(crate) async fn describe_nexus_operation_execution(
     request: Request<wire::DescribeNexusOperationExecutionRequest>,
 ) -> Result<wire::DescribeNexusOperationExecutionResponse, Status> {
     use wire::describe_nexus_operation_execution_response::Outcome;
-    let deadline = Call::of(&request).activity_poll_deadline();
+    let deadline = Call::of(&request).activity_poll_deadline(api, &request.get_ref().namespace);
     let request = request.into_inner();
     enabled_namespace(api, &request.namespace).await?;
     if !request.long_poll_token.is_empty() && request.run_id.is_empty() {
@@ -156,7 +156,7 @@ pub(crate) async fn poll_nexus_operation_execution(
     request: Request<wire::PollNexusOperationExecutionRequest>,
 ) -> Result<wire::PollNexusOperationExecutionResponse, Status> {
     use wire::poll_nexus_operation_execution_response::Outcome;
-    let deadline = Call::of(&request).activity_poll_deadline();
+    let deadline = Call::of(&request).activity_poll_deadline(api, &request.get_ref().namespace);
     let request = request.into_inner();
     enabled_namespace(api, &request.namespace).await?;
     let unknown = |_| invalid(format!("unsupported wait_stage: {}", request.wait_stage));

@@ -32,6 +32,12 @@ use tonic::{Request, Status};
 
 /// The leader reports a time-out this much earlier, so that a follower can still pass it on.
 const ANSWER_AHEAD: Duration = Duration::from_millis(100);
+/// The headers in which a caller can send a credential for this node.
+const CREDENTIALS: [&str; 3] = [
+    "authorization",
+    "authorization-extras",
+    "grpc-metadata-authorization*",
+];
 
 /// Returns what a call is about, as far as this node's state tells. The layers check the caller's
 /// roles and the rate limits for this namespace.
@@ -130,7 +136,7 @@ async fn dispatch(api: &Api, room: &Room, request: Request<HttpCall>) -> Result<
     drop(view);
     if caller_of(&request).is_some() {
         // With the caller's key, the worker could act in the caller's name.
-        hidden.push("authorization".to_owned());
+        hidden.extend(CREDENTIALS.map(str::to_owned));
     }
     let (message, limits) = (message_of(call)?, api.limits_in(&namespace)?);
     let too_large = || invalid("input exceeds size limit");

@@ -42,7 +42,15 @@ impl PollRequest {
         call: &Call,
         kind: TaskKind,
     ) -> Result<WorkerPoll, Status> {
-        let deadline = call.worker_poll_deadline()?;
+        // A sticky queue has the settings of its normal queue.
+        let name = self
+            .task_queue
+            .as_ref()
+            .map_or("", |queue| match &*queue.normal_name {
+                "" => &*queue.name,
+                normal => normal,
+            });
+        let deadline = call.worker_poll_deadline(api, &self.namespace, (name, kind))?;
         let namespace = api.namespace(&self.namespace, RequiredState::Open).await?;
         let (namespace, limits) = (namespace.number, api.limits()?);
         let queue = validate::polled_task_queue(self.task_queue.as_ref(), &limits)?;

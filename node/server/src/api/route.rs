@@ -15,7 +15,7 @@ use steadfast_proto::{ADMIN_DESCRIPTORS, TEMPORAL_DESCRIPTORS};
 
 /// The fields that may hold the id. The first one that is set counts, because an activity of a
 /// workflow belongs to the workflow.
-const IDS: [&[&str]; 10] = [
+const IDS: [&[&str]; 13] = [
     &["workflow_id"],
     &["execution", "workflow_id"],
     &["workflow_execution", "workflow_id"],
@@ -26,6 +26,9 @@ const IDS: [&[&str]; 10] = [
     &["operation_id"],
     &["job_id"],
     &["id"],
+    &["spec", "name"],
+    &["deployment_name"],
+    &["deployment_version", "deployment_name"],
 ];
 
 /// The fields that name a namespace in which a request causes a change, besides its own.
@@ -106,7 +109,8 @@ impl Fields {
 #[derive(Debug, Default, PartialEq, Eq)]
 pub(crate) struct Route {
     pub(crate) namespace: String,
-    /// The id of the workflow, activity, schedule, Nexus operation, batch job or API key.
+    /// The id of the workflow, activity, schedule, Nexus operation, batch job, API key, endpoint or
+    /// deployment.
     pub(crate) id: String,
     /// The instance key of a worker.
     pub(crate) worker: String,

@@ -71,6 +71,10 @@ pub(crate) struct Facts {
     caller: OnceLock<Arc<Caller>>,
     /// The id of a key that is revoked or expired.
     ended_key: OnceLock<String>,
+    /// Whether the caller must try again, because its token names a key that may be new.
+    has_new_issuer_key: AtomicBool,
+    /// The header `x-forwarded-for`; only with an audit log.
+    forwarded_for: OnceLock<String>,
     route: OnceLock<Route>,
     /// What a call without a route is about.
     subject: OnceLock<String>,
@@ -159,11 +163,10 @@ pub(crate) fn build(
     handlers: Routes,
 ) -> Stack {
     let room = Arc::new(room::Room::new(api.shard.sizes()));
-    let is_controlled = callers.is_some();
     let layers = ServiceBuilder::new()
-        .layer(layer(caller::Identify(callers)))
+        .layer(layer(caller::Identify(callers.clone())))
         .layer(layer(receive::Receive(api.clone(), room.clone())))
-        .layer(layer(right::CheckRight(api.clone(), is_controlled)))
+        .layer(layer(right::CheckRight(api.clone(), callers)))
         .layer(layer(observe::ReserveLine(security.audit.clone())))
         .layer(layer(limit::Limit::new(api.clone())))
         .service(forward::Forward::new(api, security, room, handlers));

@@ -133,7 +133,7 @@ pub(crate) fn convert_fault(fault: &Fault) -> Status {
 impl From<Denied> for Status {
     fn from(denied: Denied) -> Self {
         match denied {
-            Denied::CannotTell(_) => Status::unavailable(denied.to_string()),
+            Denied::CannotTell(_) | Denied::NewIssuerKey => Status::unavailable(denied.to_string()),
             Denied::Missing
             | Denied::Malformed
             | Denied::Unknown

@@ -312,6 +312,7 @@ pub(crate) async fn update_task_queue_config(
     api: &Api,
     request: Request<wire::UpdateTaskQueueConfigRequest>,
 ) -> Result<wire::UpdateTaskQueueConfigResponse, Status> {
+    super::stack::note(&request, &request.get_ref().task_queue);
     let request = request.into_inner();
     api.namespace(&request.namespace, RequiredState::Open)
         .await?;

@@ -10,6 +10,7 @@ use crate::leader::updates::{FULL, WaitOutcome, Waiter};
 use crate::shard::{Class, Unavailable};
 use steadfast_engine::effect::UpdateEnd;
 use steadfast_engine::id::{NamespaceNumber, RunRef};
+use steadfast_engine::read::namespace::by_number;
 use steadfast_engine::read::resolve;
 use steadfast_engine::read::update::{FoundUpdate, UpdateStage, find};
 use steadfast_engine::{Mutation, Reply};
@@ -97,7 +98,9 @@ async fn wait_for(
     (run, sequence): (&RunRef, u64),
     stage: i32,
 ) -> Result<WaitOutcome, Status> {
-    let (report_at, caller_deadline) = call.update_deadlines();
+    let namespace = by_number(&api.shard.view(), run.namespace).ok().flatten();
+    let namespace = namespace.as_ref().map_or("", |namespace| &namespace.name);
+    let (report_at, caller_deadline) = call.update_deadlines(api, namespace);
     let deadline = caller_deadline.map_or(report_at, |deadline| deadline.min(report_at));
     let reached = |found: &FoundUpdate| match Stage::try_from(stage) {
         Ok(Stage::Completed) => matches!(found.stage, UpdateStage::Completed(_)),

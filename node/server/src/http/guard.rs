@@ -2,43 +2,16 @@
 
 use crate::access::{Callers, Denied, Role};
 use crate::api::bearer;
-use axum::extract::connect_info::{ConnectInfo, Connected};
+use axum::Extension;
 use axum::extract::{Request, State};
 use axum::http::{HeaderMap, StatusCode, header};
 use axum::middleware::Next;
 use axum::response::{IntoResponse, Response};
-use axum::serve::IncomingStream;
-use std::io;
 use std::sync::Arc;
-use steadfast_net::{Connection, Listener, Origin, Refusal, Trust};
+use steadfast_net::{Origin, Refusal, Trust};
 
 /// The pages that probes read. They answer everybody, but tell details only to readers.
 const OPEN_PAGES: [&str; 3] = ["/health/ready", "/leader", super::OWN_ANSWER];
-
-/// A port in the form that axum takes.
-pub(super) struct Port(pub(super) Listener);
-
-impl axum::serve::Listener for Port {
-    type Io = Connection;
-    type Addr = ();
-
-    async fn accept(&mut self) -> (Connection, ()) {
-        (self.0.accept().await, ())
-    }
-
-    fn local_addr(&self) -> io::Result<()> {
-        Ok(())
-    }
-}
-
-#[derive(Debug, Clone)]
-pub(super) struct Remote(pub(super) Origin);
-
-impl Connected<IncomingStream<'_, Port>> for Remote {
-    fn connect_info(stream: IncomingStream<'_, Port>) -> Self {
-        Self(stream.io().origin().clone())
-    }
-}
 
 /// Whether the caller may read the condition of the cluster. Each request has this.
 #[derive(Debug, Clone, Copy)]
@@ -53,7 +26,7 @@ pub(super) fn refuse_plaintext(origin: &Origin) -> Option<Response> {
 
 pub(super) async fn guard(
     State(callers): State<Option<Arc<Callers>>>,
-    ConnectInfo(Remote(origin)): ConnectInfo<Remote>,
+    Extension(origin): Extension<Origin>,
     mut request: Request,
     page: Next,
 ) -> Response {
@@ -83,7 +56,9 @@ async fn check(
     let (code, denied) = match caller.await {
         Ok(caller) if caller.has(Role::Read, None) => return Ok(()),
         Ok(_) => (StatusCode::FORBIDDEN, Denied::SystemRole("read")),
-        Err(denied @ Denied::CannotTell(_)) => (StatusCode::SERVICE_UNAVAILABLE, denied),
+        Err(denied @ (Denied::CannotTell(_) | Denied::NewIssuerKey)) => {
+            (StatusCode::SERVICE_UNAVAILABLE, denied)
+        }
         Err(denied) => (StatusCode::UNAUTHORIZED, denied),
     };
     Err((code, denied.to_string()))

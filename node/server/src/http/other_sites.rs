@@ -59,8 +59,17 @@ pub fn host_pattern(text: &str) -> Result<String, String> {
     }
 }
 
+/// The sites that count as this node's own.
+#[derive(Debug)]
+pub(super) struct OwnSites {
+    pub(super) hosts: Hosts,
+    /// The values of `--http-allowed-hosts`. A pattern with `*` equals no name, because it may cover
+    /// the sites of others.
+    pub(super) origins: Vec<String>,
+}
+
 pub(super) async fn refuse_other_sites(
-    State(hosts): State<Arc<Hosts>>,
+    State(own): State<Arc<OwnSites>>,
     request: Request,
     next: Next,
 ) -> Response {
@@ -68,7 +77,7 @@ pub(super) async fn refuse_other_sites(
     // HTTP/2 has the name in the URI.
     let named = request.uri().authority().map(Authority::as_str);
     let host = named.or_else(|| text_of(headers, header::HOST.as_str()));
-    if host.is_some_and(|host| !hosts.allow(host)) {
+    if host.is_some_and(|host| !own.hosts.allow(host)) {
         // Probes for 0.1.0 may ask for `/` under any name.
         let code = match path {
             "/" => StatusCode::OK,
@@ -82,22 +91,30 @@ pub(super) async fn refuse_other_sites(
     let is_visit = request.method() == Method::GET
         && !path.starts_with("/api/")
         && text_of(headers, "sec-fetch-dest").is_none_or(|shown_as| shown_as == "document");
-    if !is_visit && is_from_other_site(headers, host) {
-        let text = "The request comes from another web site, so the node refuses it.\n";
+    if !is_visit && is_from_other_site(headers, host, &own.origins) {
+        let text = "The request comes from another web site, so the node refuses it. Behind a \
+                    proxy, let the proxy pass the header Host on, with its port.\n";
         return (StatusCode::FORBIDDEN, text).into_response();
     }
     next.run(request).await
 }
 
-fn is_from_other_site(headers: &HeaderMap, host: Option<&str>) -> bool {
+fn is_from_other_site(headers: &HeaderMap, host: Option<&str>, origins: &[String]) -> bool {
     // Browsers send this over HTTPS and to loopback. It also holds behind a proxy that changes `Host`.
     if let Some(site) = text_of(headers, "sec-fetch-site") {
         return !matches!(site, "same-origin" | "none");
     }
-    text_of(headers, header::ORIGIN.as_str()).is_some_and(|origin| {
-        let both = origin.split_once("://").zip(host);
-        !both.is_some_and(|((_, origin), host)| origin.eq_ignore_ascii_case(host))
-    })
+    let Some(origin) = text_of(headers, header::ORIGIN.as_str()) else {
+        return false;
+    };
+    let Some((_, origin)) = origin.split_once("://") else {
+        return true;
+    };
+    // A site cannot make a browser send this header, because the node allows no CORS.
+    let forwarded = text_of(headers, "x-forwarded-host").and_then(|all| all.split(',').next());
+    let mut hosts = host.into_iter().chain(forwarded);
+    !hosts.any(|host| origin.eq_ignore_ascii_case(host.trim()))
+        && !name_of(origin).is_some_and(|name| origins.contains(&name))
 }
 
 /// A value that is not text counts as empty, so it matches nothing.
@@ -127,9 +144,16 @@ mod tests {
         for (name, value) in words.filter_map(|word| word.split_once('=')) {
             request = request.header(name, value);
         }
+        let origins = ["proxy.example", "*.ours.example"]
+            .map(str::to_owned)
+            .into();
+        let own = OwnSites {
+            hosts: hosts(),
+            origins,
+        };
         let router = Router::new()
             .fallback(StatusCode::ACCEPTED)
-            .layer(from_fn_with_state(Arc::new(hosts()), refuse_other_sites));
+            .layer(from_fn_with_state(Arc::new(own), refuse_other_sites));
         let answer = router.oneshot(request.body(axum::body::Body::empty()).unwrap());
         answer.await.unwrap().status() == StatusCode::ACCEPTED
     }
@@ -144,6 +168,8 @@ mod tests {
             "POST http://b.ours.example/api/v1/x",
             "POST /ui/start host=localhost:1 origin=http://localhost:1",
             "POST /ui/start host=a origin=https://proxy.example sec-fetch-site=same-origin",
+            "POST /ui/start host=a origin=http://proxy.example:8080",
+            "POST /ui/start host=a origin=http://b:8080 x-forwarded-host=b:8080,c",
             "GET /ui/workflow host=a sec-fetch-site=cross-site sec-fetch-dest=document",
         ] {
             assert!(passes(line).await, "{line}");
@@ -161,6 +187,8 @@ mod tests {
             "GET /api/v1/x host=a sec-fetch-site=cross-site sec-fetch-dest=document",
             "GET /ui/workflows host=a sec-fetch-site=cross-site sec-fetch-dest=image",
             "POST /ui/start host=localhost:1 origin=http://localhost:2",
+            "POST /ui/start host=a origin=http://b.ours.example",
+            "POST /ui/start host=a origin=http://b:1 x-forwarded-host=b:2",
             "POST /ui/start host=localhost:1 origin=null",
             "POST /ui/start host=localhost:1 sec-fetch-site=same-site",
         ] {

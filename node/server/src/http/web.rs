@@ -1,6 +1,6 @@
 //! Connects the web page, the HTTP API and the routes of Nexus to the layers of the node.
 
-use super::other_sites::{Hosts, refuse_other_sites};
+use super::other_sites::{Hosts, OwnSites, refuse_other_sites};
 use crate::access::Security;
 use crate::api::Admin;
 use crate::clock::{Clock, RealClock};
@@ -43,7 +43,7 @@ impl AdminService for StartPage {
 pub(crate) struct Web {
     /// `None` if both are switched off.
     stack: Option<Stack>,
-    hosts: Hosts,
+    sites: OwnSites,
     pub(super) options: Options,
 }
 
@@ -65,7 +65,10 @@ impl Web {
         let (shard, tls) = (shard.clone(), security.tls.as_ref());
         Self {
             stack: (!security.http_monitoring_only).then(|| stack.clone()),
-            hosts,
+            sites: OwnSites {
+                hosts,
+                origins: security.http_allowed_hosts.clone(),
+            },
             options: Options {
                 client_address,
                 has_login,
@@ -86,7 +89,10 @@ impl Web {
         };
         Self {
             stack: Some(Stack::new(Routes::new(AdminServiceServer::new(start)))),
-            hosts: Hosts::All,
+            sites: OwnSites {
+                hosts: Hosts::All,
+                origins: Vec::new(),
+            },
             options,
         }
     }
@@ -104,6 +110,6 @@ impl Web {
         steadfast_gateway::router(stack.clone())
             .merge(steadfast_nexus::router(stack.clone()))
             .merge(steadfast_page::router(stack, self.options))
-            .layer(from_fn_with_state(Arc::new(self.hosts), refuse_other_sites))
+            .layer(from_fn_with_state(Arc::new(self.sites), refuse_other_sites))
     }
 }

@@ -14,6 +14,7 @@ use steadfast_engine::id::RunRef;
 use steadfast_engine::mutation::{BatchStep, BatchTarget};
 use steadfast_engine::read::batch::{self, StoredBatchJob, Targets};
 use steadfast_engine::{Fault, Mutation};
+use steadfast_proto::temporal::workflowservice::v1::StartBatchOperationRequest;
 use steadfast_proto::temporal::workflowservice::v1::start_batch_operation_request::Operation;
 use tokio::sync::Notify;
 use tokio::time::{Instant, sleep, sleep_until};
@@ -110,7 +111,7 @@ async fn run_steps(core: &Core, office: &Office, job: &RunRef) -> Result<bool, R
     }
     let mut last_round = None;
     while let Some(stored) = find_open(core, job)? {
-        if core.is_disk_low() && fills_disk(&stored) {
+        if core.is_disk_low() && fills_disk(&stored.job().request) {
             sleep(RECHECK).await;
             continue;
         }
@@ -149,9 +150,9 @@ async fn run_steps(core: &Core, office: &Office, job: &RunRef) -> Result<bool, R
 }
 
 /// Whether a job adds work. A client's call for the same operation is refused on a low disk.
-fn fills_disk(stored: &StoredBatchJob) -> bool {
+pub(crate) fn fills_disk(request: &StartBatchOperationRequest) -> bool {
     matches!(
-        stored.job().request.operation,
+        request.operation,
         Some(Operation::SignalOperation(_) | Operation::ResetOperation(_))
     )
 }

@@ -8,6 +8,7 @@ use crate::telemetry::Page;
 use prometheus::process_collector::ProcessCollector;
 use std::pin::Pin;
 use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::Duration;
 use steadfast_net::Tls;
 use steadfast_raft::RaftNode;
 use steadfast_storage::log::Log;
@@ -26,18 +27,17 @@ pub(super) struct NodeHealth {
 
 impl NodeHealth {
     pub(super) fn new(
-        raft: RaftNode,
-        shard: Shard,
-        log: Log,
+        (raft, shard, log): (RaftNode, Shard, Log),
         ports: Ports,
         security: &Security,
+        heartbeat: Duration,
     ) -> Self {
         Self {
             raft,
             shard,
             log,
             ports,
-            probe: LeaderProbe::new(security.dialer()),
+            probe: LeaderProbe::new(security.dialer(), heartbeat),
             tls: security.tls.clone(),
             has_caught_up: AtomicBool::new(false),
         }

@@ -5,7 +5,7 @@
 
 use super::{
     Progress, RestoreError, RestoreOptions, Restored, State, check_engine_version, discard,
-    file_bytes, new_data_dirs, read_pinned, restore,
+    file_bytes, new_data_dirs, read_pinned, restore_with_keys,
 };
 use crate::node::Environment;
 use crate::shard::{Seed, Shard, ShardParts};
@@ -14,6 +14,7 @@ use std::error::Error;
 use std::fs::{self, File, TryLockError};
 use std::io;
 use std::path::{Path, PathBuf};
+use steadfast_engine::read::api_key::StoredApiKey;
 use steadfast_engine::read::namespace;
 use steadfast_raft::{StateMachine, entries_after, member_ids};
 use steadfast_storage::directory::{Directory, IDENTITY, LOCK};
@@ -54,6 +55,15 @@ pub fn restore_from_data_dir(
     options: RestoreOptions,
     fenced: &BTreeSet<u64>,
 ) -> Result<Restored, SurvivorError> {
+    restore_survivor_with_keys(environment, options, fenced).map(|(restored, _)| restored)
+}
+
+/// As [`restore_from_data_dir`], and also returns the API keys of the new cluster.
+pub fn restore_survivor_with_keys(
+    environment: &Environment,
+    options: RestoreOptions,
+    fenced: &BTreeSet<u64>,
+) -> Result<(Restored, Vec<StoredApiKey>), SurvivorError> {
     let (disk, source) = (&*environment.disk, &options.backup);
     let _lock = lock(source)?;
     if lies_inside(&options.out, source).map_err(RestoreError::from)? {
@@ -74,7 +84,7 @@ fn restore_through(
     environment: &Environment,
     mut options: RestoreOptions,
     fenced: &BTreeSet<u64>,
-) -> Result<Restored, SurvivorError> {
+) -> Result<(Restored, Vec<StoredApiKey>), SurvivorError> {
     let Environment {
         disk,
         index,
@@ -94,7 +104,7 @@ fn restore_through(
     }
     discard(&**disk, &copy);
     options.backup = backup;
-    Ok(restore(disk, index, &**entropy, options)?)
+    Ok(restore_with_keys(disk, index, &**entropy, options)?)
 }
 
 /// Keeps a node from starting on the directory. Writes nothing, so the disk may be read-only.

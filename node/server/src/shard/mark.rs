@@ -13,7 +13,7 @@ const IDLE_BYTES_MIN: usize = 8 << 20;
 const TAKEN_WITHIN: Duration = Duration::from_secs(60);
 /// Interval between checks of the disk.
 const DISK_CHECK_INTERVAL: Duration = Duration::from_secs(1);
-/// Interval while the disk is nearly full.
+/// Interval while the disk is nearly full, or can be so soon.
 const LOW_DISK_CHECK_INTERVAL: Duration = Duration::from_millis(100);
 
 /// Proposes marks by the size of the overlay, by the growth of the log, by age, and when writes pause.
@@ -43,7 +43,9 @@ pub(crate) async fn propose(core: &Core, office: &Office) {
         let mark = durable.borrow().position.map_or(0, |mark| mark.index);
         let is_long =
             raft.log_bytes_after(mark.max(proposed_after)) >= core.sizes.mark_bytes as u64;
-        let due = is_large || is_long || is_idle || changed && is_old;
+        // An overlay counts against the disk with its size in memory, and its file is smaller.
+        let frees_room = core.is_disk_low() && core.store.active_bytes() >= IDLE_BYTES_MIN;
+        let due = frees_room || is_large || is_long || is_idle || changed && is_old;
         // If too many overlays are frozen, the keeper is behind, and another mark would stop apply.
         if due && !core.store.frozen_full() {
             office.propose_mark();
@@ -120,12 +122,14 @@ fn keeps_log(core: &Core) -> bool {
 /// is still room for its last steps. Runs on every node.
 pub(super) async fn watch_disk(core: &Core) {
     loop {
-        let mut low = false;
+        let mut is_tight = false;
         let room = core.store.space();
         core.measure(room.as_ref().ok().map(|room| room.space));
         match room {
             Ok(room) => {
-                low = room.low;
+                let low = room.low;
+                // Large requests can use up the reserve within the usual interval.
+                is_tight = low || room.space.free / 2 < core.sizes.min_free_bytes;
                 let was_low = core.health.disk_low.swap(low, Ordering::Relaxed);
                 let free = room.space.free;
                 if let Some(raft) = core.raft() {
@@ -148,7 +152,7 @@ pub(super) async fn watch_disk(core: &Core) {
                  the file system of the data directory"
             ),
         }
-        core.beat(if low {
+        core.beat(if is_tight {
             LOW_DISK_CHECK_INTERVAL
         } else {
             DISK_CHECK_INTERVAL

@@ -20,6 +20,8 @@ pub(crate) struct Answered<'a> {
     pub(crate) is_operator: bool,
     pub(crate) namespace: &'a str,
     pub(crate) code: Code,
+    /// Whether the server has no fault, whatever the code says.
+    pub(crate) is_callers_fault: bool,
     pub(crate) took: Duration,
 }
 
@@ -77,10 +79,11 @@ impl Calls {
         self.requests.with_label_values(&labels).inc();
         let latency = self.latency.with_label_values(&labels);
         latency.observe(call.took.as_secs_f64());
-        let is_own_fault = matches!(
-            call.code,
-            Code::Unknown | Code::Internal | Code::Unavailable | Code::DataLoss
-        );
+        let is_own_fault = !call.is_callers_fault
+            && matches!(
+                call.code,
+                Code::Unknown | Code::Internal | Code::Unavailable | Code::DataLoss
+            );
         // Also adds 0, so that a share of errors has a value before the first error.
         let errors = self.errors.with_label_values(&labels);
         errors.inc_by(is_own_fault.into());
@@ -158,6 +161,7 @@ mod tests {
                 is_operator: false,
                 namespace: &namespace,
                 code,
+                is_callers_fault: false,
                 took: Duration::from_millis(2),
             };
             metrics.count(&call, |name| name != "none");

@@ -4,6 +4,7 @@ use crate::cli::Failure;
 use std::fs::{self, File};
 use std::io::{self, Write};
 use std::path::Path;
+use steadfast_sdk::client::ConnectOptions;
 
 /// Written before the first state file, so an interrupted backup has it too.
 pub(super) const ORIGIN: &str = "ORIGIN.json";
@@ -15,6 +16,33 @@ pub(super) const SUMMARY: &str = "BACKUP.json";
 pub(super) struct Origin {
     pub(super) cluster_id: String,
     pub(super) node_id: u64,
+    /// Older programs did not note this.
+    #[serde(default)]
+    pub(super) access: Access,
+}
+
+/// How the command reached that node. A restore infers the cluster's protection from it.
+#[derive(Debug, Clone, Copy, Default, serde::Serialize, serde::Deserialize)]
+pub(crate) struct Access {
+    pub(crate) used_tls: bool,
+    pub(crate) used_certificate: bool,
+    pub(crate) used_key: bool,
+}
+
+impl Access {
+    pub(super) fn of(options: &ConnectOptions) -> Self {
+        Self {
+            used_tls: options.tls.is_some(),
+            used_certificate: options.tls.iter().any(|tls| tls.certificate.is_some()),
+            used_key: options.api_key.is_some(),
+        }
+    }
+}
+
+pub(crate) fn access_of(backup: &Path) -> Access {
+    Origin::read(backup)
+        .map(|origin| origin.access)
+        .unwrap_or_default()
 }
 
 impl Origin {

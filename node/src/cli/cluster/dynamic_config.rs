@@ -1,11 +1,18 @@
 //! `steadfast cluster config`: the dynamic configuration of a running cluster.
 
 use super::{Admin, change, done, leader_of};
-use crate::cli::{Failure, Output, say};
+use crate::cli::{Failure, Output, complain, say};
 use serde_json::Value;
 use std::collections::BTreeMap;
-use steadfast_engine::limits::is_used;
+use steadfast_engine::limits::{is_used, used_keys};
 use steadfast_proto::internal::admin::v1 as admin;
+use steadfast_server::config::did_you_mean;
+
+/// Limits that terminate workflows, and the values below which some zeros were probably lost.
+const TERMINATING: [(&str, u64); 2] = [
+    ("limit.historyCount.error", 1_000),
+    ("limit.historySize.error", 1 << 20),
+];
 
 /// What to do with the dynamic configuration.
 #[derive(Debug, Clone, clap::Subcommand)]
@@ -63,7 +70,9 @@ pub(super) async fn act(
             let mut text = format!("{key} is {value}");
             if !is_used(&key) {
                 text.push_str(", but this program does not use this key");
+                text.push_str(&did_you_mean(&key, used_keys()));
             }
+            warn_of_small_limit(&key, &value);
             done(output, &text, &serde_json::json!({ key: value }))
         }
         ConfigAction::Unset { key } => {
@@ -71,6 +80,21 @@ pub(super) async fn act(
             let text = format!("{key} has its default again");
             done(output, &text, &serde_json::json!({ key: null }))
         }
+    }
+}
+
+fn warn_of_small_limit(key: &str, value: &Value) {
+    let limit = TERMINATING
+        .iter()
+        .find(|(name, _)| name.eq_ignore_ascii_case(key));
+    if limit
+        .zip(value.as_u64())
+        .is_some_and(|((_, usual), value)| value < *usual)
+    {
+        complain(&format!(
+            "this limit is small, and it terminates each running workflow above it at its next \
+             event; if it is a mistake, run `steadfast cluster config unset {key}` now"
+        ));
     }
 }
 

@@ -2,7 +2,7 @@
 
 use super::survey::{Report, Survey, Verdict};
 use super::{NodeAnswer, StatusAnswer};
-use crate::cli::{Failure, Output, say};
+use crate::cli::{Failure, Output, complain, say};
 use steadfast_proto::internal::admin::v1 as admin;
 
 /// The bytes that a node has of a snapshot, and the bytes that it needs; 0 without a snapshot.
@@ -32,15 +32,20 @@ pub(super) fn show(survey: &Survey, output: Output) -> Result<(), Failure> {
     ));
     say("node  role       applied   committed  reachable  version  engine up to");
     for node in &answer.nodes {
+        // A zero would read like a lost disk.
+        let shown = |value: &dyn ToString| match node.reachable {
+            true => value.to_string(),
+            false => "-".to_owned(),
+        };
         let reachable = if node.reachable { "yes" } else { "no" };
         say(&format!(
             "{:<4}  {:<9}  {:<8}  {:<9}  {reachable:<9}  {:<7}  {}",
             node.id,
             node.role,
-            node.applied,
-            node.committed,
-            node.version,
-            node.newest_engine_version
+            shown(&node.applied),
+            shown(&node.committed),
+            shown(&node.version),
+            shown(&node.newest_engine_version)
         ));
     }
     let transfers = answer.nodes.iter().zip(snapshots);
@@ -77,6 +82,8 @@ pub(super) fn check(survey: &Survey, strict: bool, output: Output) -> Result<(),
         Output::Text => {
             say(verdict.name());
             problems.iter().for_each(|problem| say(problem));
+            // Scripts compare the standard output with the verdict.
+            even_voters_note(witness.health.voters.len()).inspect(|note| complain(note));
         }
     }
     match verdict {
@@ -86,6 +93,15 @@ pub(super) fn check(survey: &Survey, strict: bool, output: Output) -> Result<(),
         }
         Verdict::Healthy | Verdict::Degraded => Ok(()),
     }
+}
+
+fn even_voters_note(voters: usize) -> Option<String> {
+    (voters > 0 && voters.is_multiple_of(2)).then(|| {
+        format!(
+            "{voters} voters survive no more failures than {}; add a voter",
+            voters - 1
+        )
+    })
 }
 
 /// Returns the leader, or 0. A node remembers its last leader, even a dead one or one without a
@@ -136,6 +152,12 @@ fn answer_of(survey: &Survey) -> (StatusAnswer, Vec<Snapshot>) {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn only_an_even_number_of_voters_gets_a_note() {
+        let note = "4 voters survive no more failures than 3; add a voter".to_owned();
+        assert_eq!([0, 3, 4].map(even_voters_note), [None, None, Some(note)]);
+    }
 
     #[test]
     fn only_a_node_that_receives_a_snapshot_gets_a_line() {

@@ -4,8 +4,8 @@ use super::resets::{PATIENCE_MAX, PATIENCE_MIN, Resets};
 use crate::cli::http_get::HttpConnection;
 use parking_lot::Mutex;
 use std::io;
-use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 use steadfast_net::Dialer;
 use steadfast_raft::Watchdog;
@@ -16,6 +16,8 @@ use tokio_util::sync::CancellationToken;
 
 /// Limits the wait for a connection. A node's system accepts it even while the node is slow.
 const CONNECT_LIMIT: Duration = Duration::from_secs(1);
+/// Limits the nodes that the proxy adds to its list, counted with those that it was started with.
+pub(super) const NODES_MAX: usize = 64;
 
 /// The addresses of one node.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -78,7 +80,9 @@ impl Node {
 /// All nodes behind a proxy.
 #[derive(Debug, Clone)]
 pub struct Backends {
-    nodes: Arc<Vec<Node>>,
+    /// Filled from the front. A node keeps its place, because callers hold indexes.
+    nodes: Arc<[OnceLock<Node>]>,
+    stop: CancellationToken,
     dialer: Dialer,
     turn: Arc<AtomicUsize>,
     resets: Arc<Mutex<Resets>>,
@@ -94,35 +98,48 @@ impl Backends {
 
     /// As [`Backends::watch`], for nodes that may need TLS.
     pub fn watch_with(backends: Vec<Backend>, dialer: Dialer, stop: CancellationToken) -> Backends {
-        let nodes = backends.into_iter().map(|backend| Node {
+        let places = 0..NODES_MAX.max(backends.len());
+        let all = Backends {
+            nodes: places.map(|_| OnceLock::new()).collect(),
+            stop,
+            dialer,
+            turn: Arc::default(),
+            resets: Arc::new(Mutex::new(Resets::new(0))),
+            changes: watch::Sender::new(0),
+        };
+        for backend in backends {
+            assert!(all.add(backend), "each given node has a place");
+        }
+        all
+    }
+
+    /// Probes one more node. Returns false if the list is full.
+    pub(super) fn add(&self, backend: Backend) -> bool {
+        let mut resets = self.resets.lock();
+        let index = self.len();
+        let Some(place) = self.nodes.get(index) else {
+            return false;
+        };
+        resets.add_node();
+        place.get_or_init(|| Node {
             backend,
             health: watch::Sender::new(Health::Down),
             cut: watch::Sender::new(0),
             has_warned: AtomicBool::new(false),
         });
-        let all = Backends {
-            resets: Arc::new(Mutex::new(Resets::new(nodes.len()))),
-            nodes: Arc::new(nodes.collect()),
-            dialer,
-            turn: Arc::default(),
-            changes: watch::Sender::new(0),
-        };
-        for index in 0..all.nodes.len() {
-            let all = all.clone();
-            let stop = stop.clone();
-            Watchdog::current().task("probe", async move {
-                stop.run_until_cancelled(all.probe(index)).await
-            });
-        }
-        all
+        let all = self.clone();
+        Watchdog::current().task("probe", async move {
+            all.stop.run_until_cancelled(all.probe(index)).await
+        });
+        true
     }
 
     pub fn len(&self) -> usize {
-        self.nodes.len()
+        self.nodes.iter().map_while(OnceLock::get).count()
     }
 
     pub fn is_empty(&self) -> bool {
-        self.nodes.is_empty()
+        self.len() == 0
     }
 
     /// Returns the nodes to try for a new connection, best first: the leader, then the nodes that
@@ -130,10 +147,10 @@ impl Backends {
     /// then the silent ones.
     pub fn order(&self) -> Vec<usize> {
         let turn = self.turn.fetch_add(1, Ordering::Relaxed);
-        let count = self.nodes.len();
+        let count = self.len();
         let mut order: Vec<(Health, usize)> = (0..count)
             .map(|offset| (turn.wrapping_add(offset)) % count)
-            .map(|index| (*self.nodes[index].health.borrow(), index))
+            .map(|index| (*self.node(index).health.borrow(), index))
             .filter(|(health, _)| *health != Health::Down)
             .collect();
         order.sort_by_key(|(health, _)| std::cmp::Reverse(*health));
@@ -142,7 +159,9 @@ impl Backends {
 
     /// Returns a node by an index from [`Backends::order`].
     pub fn node(&self, index: usize) -> &Node {
-        &self.nodes[index]
+        self.nodes[index]
+            .get()
+            .expect("the index is below the length")
     }
 
     /// Returns a receiver that changes when the health of any node changes.
@@ -151,7 +170,7 @@ impl Backends {
     }
 
     async fn probe(&self, index: usize) {
-        let node = &self.nodes[index];
+        let node = self.node(index);
         let mut connection = None;
         let mut due = Instant::now();
         loop {
@@ -180,7 +199,7 @@ impl Backends {
     fn note_answer(&self, index: usize, health: Health, due: Instant) -> Instant {
         let (mut resets, now) = (self.resets.lock(), Instant::now());
         for reset in resets.answered(index, health, due, now) {
-            let Node { backend, cut, .. } = &self.nodes[reset];
+            let Node { backend, cut, .. } = self.node(reset);
             if !cut.is_closed() {
                 tracing::info!(
                     node = backend.grpc,
@@ -208,7 +227,12 @@ async fn ask_health(
             let text = error.to_string();
             if text.contains("TLS") && !node.has_warned.swap(true, Ordering::Relaxed) {
                 let node = &node.backend.http;
-                tracing::warn!(node, "cannot probe a node: {text}; check --tls-ca-path");
+                // A node that stops also ends a handshake without an answer.
+                let advice = match text.contains("does not answer") {
+                    true => "the node has just stopped, or it has no TLS",
+                    false => "check --tls-ca-path",
+                };
+                tracing::warn!(node, "cannot probe a node: {text}; {advice}");
             }
             if error.kind() == io::ErrorKind::TimedOut {
                 Health::Silent
@@ -235,4 +259,20 @@ async fn ask(
         return Err(io::Error::other(String::from_utf8_lossy(&body).trim()));
     }
     serde_json::from_slice(&body).map_err(io::Error::other)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[tokio::test]
+    async fn one_node_too_many_is_not_added() {
+        let stop = CancellationToken::new();
+        stop.cancel();
+        let (grpc, http) = (String::new(), String::new());
+        let backend = Backend { grpc, http };
+        let all = Backends::watch(vec![backend.clone(); NODES_MAX - 1], stop);
+        assert!(all.add(backend.clone()) && !all.add(backend));
+        assert_eq!(all.len(), NODES_MAX);
+    }
 }

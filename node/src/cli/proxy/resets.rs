@@ -63,11 +63,17 @@ impl Probes {
 
 impl Resets {
     pub(super) fn new(nodes: usize) -> Self {
-        let probes = Probes {
-            others_served: vec![Duration::ZERO; nodes],
-            ..Probes::default()
-        };
-        Self(vec![probes; nodes])
+        let mut all = Self(Vec::new());
+        (0..nodes).for_each(|_| all.add_node());
+        all
+    }
+
+    pub(super) fn add_node(&mut self) {
+        self.0.push(Probes::default());
+        let nodes = self.0.len();
+        for probes in &mut self.0 {
+            probes.others_served.resize(nodes, Duration::ZERO);
+        }
     }
 
     /// Notes that a probe begins.

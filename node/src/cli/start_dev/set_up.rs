@@ -5,7 +5,6 @@ use super::flags::Flags;
 use crate::cli::Failure;
 use std::collections::{BTreeMap, BTreeSet};
 use steadfast_engine::Mutation;
-use steadfast_engine::limits::is_used;
 use steadfast_engine::namespace::RETENTION_DEFAULT;
 use steadfast_engine::read::namespace;
 use steadfast_proto::temporal::operatorservice::v1::AddSearchAttributesRequest;
@@ -13,6 +12,7 @@ use steadfast_proto::temporal::operatorservice::v1::operator_service_server::Ope
 use steadfast_proto::temporal::workflowservice::v1::RegisterNamespaceRequest;
 use steadfast_proto::temporal::workflowservice::v1::workflow_service_server::WorkflowService;
 use steadfast_server::api;
+use steadfast_server::dynamic_config::warning_if_unused;
 use steadfast_server::node::Node;
 use steadfast_server::shard::Class;
 use tonic::{Request, Status};
@@ -85,8 +85,10 @@ async fn create_namespace(node: &Node, name: &str, flags: &Flags) -> Result<(), 
 async fn configure(node: &Node, given: &[(String, String)]) -> Result<(), Failure> {
     let mut values = BTreeMap::new();
     for (key, json) in given {
-        if !is_used(key) && !PASSED_BY_SDKS.contains(&key.as_str()) {
-            tracing::warn!("{key} has no effect, because this program does not use it");
+        if let Some(warning) = warning_if_unused(key)
+            && !PASSED_BY_SDKS.contains(&key.as_str())
+        {
+            tracing::warn!("{warning}");
         }
         values.insert(key.to_lowercase(), (key.clone(), json.clone()));
     }

@@ -29,7 +29,8 @@ pub enum LogError {
     },
     /// A file of the log is missing.
     #[error(
-        "log file {} is missing; remove this node from the cluster (`steadfast cluster remove`) \
+        "log file {} is missing; check that the whole data directory was copied and is mounted. \
+         Only if the file is lost: remove this node from the cluster (`steadfast cluster remove`) \
          and start one with a new --node-id, an empty --data-dir and --join", file.display()
     )]
     Missing {

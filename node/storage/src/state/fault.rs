@@ -14,7 +14,8 @@ pub struct IndexError(pub String);
 pub enum StateError {
     /// A file is missing, truncated or changed. The node must not run with it.
     #[error(
-        "state file {} is damaged: {what}; remove this node from the cluster (`steadfast cluster remove`) and \
+        "state file {} is damaged: {what}; check that the whole data directory was copied and is \
+         mounted. If so, remove this node from the cluster (`steadfast cluster remove`) and \
          start one with a new --node-id, an empty --data-dir and --join", file.display()
     )]
     Damaged {

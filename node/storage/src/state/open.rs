@@ -44,7 +44,7 @@ pub(crate) fn open<R: Record>(
         None => start_empty(&*disk, dir)?,
     };
     clean(&*disk, dir, &manifest)?;
-    let is_low = |space| Room::new(space, options.min_free_bytes).free_space().low;
+    let is_low = |space| Room::new(space, options.min_free_bytes, 0).free_space().low;
     if disk.space(dir).is_ok_and(is_low) {
         remove_staged(&*disk, dir, &[])?;
     }

@@ -1,5 +1,6 @@
 //! Says how much of the disk is free, and how much of that background work may take.
 
+use super::record::Record;
 use super::shared::Shared;
 use crate::disk::Space;
 
@@ -11,8 +12,8 @@ const EMPTY_DIVISOR: u64 = 8;
 pub struct FreeSpace {
     /// Free and total bytes of the device.
     pub space: Space,
-    /// Whether free space is below both [`StateOptions::min_free_bytes`] and 5 % of the device. The
-    /// node should then refuse work that needs more space.
+    /// Whether the free space that the overlays will leave is below both
+    /// [`StateOptions::min_free_bytes`] and 5 % of the device. The node should then refuse work that needs more space.
     pub low: bool,
     /// Whether free space is below an eighth of that limit. The log and the next delta file soon
     /// need the rest, so the node should stop while it can still do so cleanly.
@@ -33,38 +34,50 @@ pub(crate) enum Reserve {
 pub(crate) struct Room {
     space: Space,
     low_bytes: u64,
+    /// Each change in an overlay needs room a second time, in a delta file.
+    overlay_bytes: u64,
 }
 
 impl Room {
-    pub(crate) fn new(space: Space, min_free_bytes: u64) -> Self {
-        let low_bytes = min_free_bytes.min(space.total / 20);
-        Self { space, low_bytes }
+    pub(crate) fn new(space: Space, min_free_bytes: u64, overlay_bytes: u64) -> Self {
+        Self {
+            space,
+            low_bytes: min_free_bytes.min(space.total / 20),
+            overlay_bytes,
+        }
+    }
+
+    pub(crate) fn of<R: Record>(space: Space, shared: &Shared<R>) -> Self {
+        let overlay_bytes = shared.current().bytes() as u64;
+        Self::new(space, shared.options.min_free_bytes, overlay_bytes)
     }
 
     /// A disk that does not report its space counts as unlimited, so that merges still run.
-    pub(crate) fn measure<R>(shared: &Shared<R>) -> Self {
+    pub(crate) fn measure<R: Record>(shared: &Shared<R>) -> Self {
         let unknown = Space {
             free: u64::MAX,
             total: u64::MAX,
         };
         let space = shared.disk.space(&shared.dir).unwrap_or(unknown);
-        Self::new(space, shared.options.min_free_bytes)
+        Self::of(space, shared)
     }
 
     pub(crate) fn free_space(self) -> FreeSpace {
         FreeSpace {
             space: self.space,
-            low: self.space.free <= self.low_bytes,
+            low: self.space.free <= self.low_bytes + self.overlay_bytes,
             empty: self.space.free <= self.low_bytes / EMPTY_DIVISOR,
         }
     }
 
-    /// Returns the free bytes beyond a reserve. Each reserve has a margin for the log and a delta.
+    /// Returns the free bytes beyond a reserve. Each reserve has a margin for the next deltas.
     pub(crate) fn beyond(self, reserve: Reserve) -> u64 {
         let limit = match reserve {
             Reserve::ToServe => self.low_bytes,
             Reserve::ToRun => self.low_bytes / EMPTY_DIVISOR,
         };
-        self.space.free.saturating_sub(limit + self.low_bytes / 4)
+        self.space
+            .free
+            .saturating_sub(limit + self.overlay_bytes.max(self.low_bytes / 4))
     }
 }

@@ -1,18 +1,19 @@
 //! Fetches the public keys of the issuers of tokens (JWKS).
 
 use crate::access::Denied;
+use crate::access::api_key::{Hash, hash};
 use crate::config;
-use arc_swap::ArcSwap;
+use arc_swap::{ArcSwap, ArcSwapOption};
 use http::Uri;
 use jsonwebtoken::DecodingKey;
+use quick_cache::sync::Cache;
 use serde_json::Value;
 use std::fmt::Display;
 use std::path::{Path, PathBuf};
 use std::str::FromStr;
 use std::sync::Arc;
 use std::time::Duration;
-use steadfast_net::Dialer;
-use steadfast_net::http_get::HttpConnection;
+use steadfast_net::http_fetch;
 use steadfast_raft::Watchdog;
 use tokio::sync::Mutex;
 use tokio::time::{Instant, timeout};
@@ -20,7 +21,11 @@ use tokio::time::{Instant, timeout};
 const REFRESH_INTERVAL: Duration = Duration::from_secs(60);
 /// Tokens with unknown keys cause at most one fetch in this time.
 pub(super) const FETCH_PAUSE: Duration = Duration::from_secs(10);
-const FETCH_LIMIT: Duration = Duration::from_secs(4);
+const FETCH_LIMIT: Duration = Duration::from_secs(30);
+/// Nobody waits longer for a fetch. It goes on, and a later call gets its keys.
+pub(super) const WAIT_LIMIT: Duration = Duration::from_secs(4);
+/// Limits the unknown ids of keys that the node remembers. A forgotten id counts as new again.
+const UNKNOWN_IDS_MAX: usize = 1_000;
 /// Limits the keys of a source. Issuers have two or three.
 pub(super) const KEYS_MAX: usize = 1_000;
 
@@ -63,11 +68,19 @@ impl KeySource {
         match self {
             Self::File(path) => read(path),
             Self::Url(url) => {
-                let fetched = timeout(FETCH_LIMIT, get(url)).await;
+                let fetched = timeout(FETCH_LIMIT, http_fetch::fetch(url, FETCH_LIMIT)).await;
                 let fetched = fetched.unwrap_or_else(|late| Err(late.into()));
-                let text = fetched.map_err(|error| format!("cannot fetch {url}: {error}"))?;
-                parse(url, &text)
+                let place = self.place();
+                let text = fetched.map_err(|error| format!("cannot fetch {place}: {error}"))?;
+                parse(place, &text)
             }
+        }
+    }
+
+    fn place(&self) -> String {
+        match self {
+            Self::File(path) => path.display().to_string(),
+            Self::Url(url) => http_fetch::shown(url),
         }
     }
 }
@@ -78,7 +91,8 @@ fn read(path: &Path) -> Result<Vec<Value>, String> {
 }
 
 fn parse(place: impl Display, text: &[u8]) -> Result<Vec<Value>, String> {
-    let set = serde_json::from_slice(text).unwrap_or(Value::Null);
+    let set: Value = serde_json::from_slice(text)
+        .map_err(|error| format!("{place} is not JSON with a list `keys`: {error}"))?;
     match set["keys"].as_array() {
         Some(keys) if keys.len() <= KEYS_MAX => Ok(keys.clone()),
         Some(_) => Err(format!("{place} has more than {KEYS_MAX} keys")),
@@ -86,32 +100,25 @@ fn parse(place: impl Display, text: &[u8]) -> Result<Vec<Value>, String> {
     }
 }
 
-async fn get(url: &Uri) -> std::io::Result<Vec<u8>> {
-    let (dialer, port) = match url.scheme_str() {
-        Some("http") => (Dialer::Plaintext, 80),
-        Some(_) | None => (Dialer::Public, 443),
-    };
-    let (host, port) = (url.host().unwrap_or(""), url.port_u16().unwrap_or(port));
-    let address = format!("{host}:{port}");
-    let mut connection = HttpConnection::dial(&dialer, &address, FETCH_LIMIT).await?;
-    let path = url.path_and_query().map_or("/", |path| path.as_str());
-    match connection.get(path, FETCH_LIMIT).await? {
-        (200, body) => Ok(body),
-        (code, _) => Err(std::io::Error::other(format!("the status is {code}"))),
-    }
-}
-
-/// The end and the errors of a fetch.
-type Fetch = (Instant, Vec<String>);
-
 /// The keys of all sources.
 #[derive(Debug)]
 pub(super) struct KeySets {
     sources: Vec<KeySource>,
     /// A number that changes with the keys, and the keys of each source.
     known: ArcSwap<(u64, Vec<Vec<Value>>)>,
-    /// The last fetch. The lock allows only one fetch at a time.
-    last: Arc<Mutex<Option<Fetch>>>,
+    /// `None` before the end of the first fetch.
+    last: ArcSwapOption<Fetch>,
+    /// Allows only one fetch at a time.
+    turn: Arc<Mutex<()>>,
+    /// When a token first named an unknown key, by the hash of the key's id.
+    unknown: Cache<Hash, Instant>,
+}
+
+#[derive(Debug)]
+struct Fetch {
+    began_at: Instant,
+    ended_at: Instant,
+    errors: Vec<String>,
 }
 
 impl KeySets {
@@ -119,7 +126,9 @@ impl KeySets {
         Self {
             known: ArcSwap::from_pointee((0, vec![Vec::new(); sources.len()])),
             sources,
-            last: Arc::default(),
+            last: ArcSwapOption::empty(),
+            turn: Arc::default(),
+            unknown: Cache::new(UNKNOWN_IDS_MAX),
         }
     }
 
@@ -130,25 +139,30 @@ impl KeySets {
     pub(super) async fn refresh(self: &Arc<Self>) -> Result<bool, String> {
         let before = self.version();
         match self.fetch_if_older(REFRESH_INTERVAL).await {
-            (_, errors) if errors.is_empty() => Ok(self.version() != before),
-            (_, errors) => Err(errors.join("; ")),
+            Some(fetch) if fetch.errors.is_empty() => Ok(self.version() != before),
+            Some(fetch) => Err(fetch.errors.join("; ")),
+            None => Err("cannot fetch the key sets yet, because a source is slow".to_owned()),
         }
     }
 
     /// Returns the keys with an id. Fetches the sets first if the id is new.
     pub(super) async fn find(self: &Arc<Self>, id: &str) -> Result<Vec<DecodingKey>, Denied> {
-        let (keys, asked_at) = (self.with_id(id), Instant::now());
+        let keys = self.with_id(id);
         if !keys.is_empty() {
             return Ok(keys);
         }
-        let (fetched_at, errors) = self.fetch_if_older(FETCH_PAUSE).await;
+        let first_asked_at = self.unknown.get(&hash(id)).unwrap_or_else(Instant::now);
+        self.unknown.insert(hash(id), first_asked_at);
+        let fetch = self.fetch_if_older(FETCH_PAUSE).await;
         let keys = self.with_id(id);
-        let why = match (keys.is_empty(), errors.is_empty()) {
-            (true, false) => "a key set cannot be read",
-            (true, true) if fetched_at < asked_at => "no key set has had the token's `kid` so far",
-            (false, _) | (true, true) => return Ok(keys),
-        };
-        Err(Denied::CannotTell(why.to_owned()))
+        match fetch.filter(|fetch| fetch.errors.is_empty()) {
+            None if keys.is_empty() => Err(Denied::CannotTell("a key set cannot be read".into())),
+            // An issuer publishes a key before it signs with it, so only a later fetch is proof.
+            Some(fetch) if keys.is_empty() && fetch.began_at < first_asked_at => {
+                Err(Denied::NewIssuerKey)
+            }
+            Some(_) | None => Ok(keys),
+        }
     }
 
     fn with_id(&self, id: &str) -> Vec<DecodingKey> {
@@ -157,39 +171,66 @@ impl KeySets {
         keys.filter_map(decoding_key).collect()
     }
 
-    async fn fetch_if_older(self: &Arc<Self>, age: Duration) -> Fetch {
-        let mut last = self.last.clone().lock_owned().await;
-        if let Some((at, errors)) = &*last
-            && at.elapsed() < if errors.is_empty() { age } else { FETCH_PAUSE }
-        {
-            return (*at, errors.clone());
-        }
-        // A task of its own, so that a caller who leaves cannot stop the fetch.
-        let sets = self.clone();
-        let fetch = async move {
-            let errors = sets.fetch().await;
-            last.insert((Instant::now(), errors)).clone()
+    /// Returns the last fetch that has ended.
+    async fn fetch_if_older(self: &Arc<Self>, age: Duration) -> Option<Arc<Fetch>> {
+        let fetched = async {
+            let turn = self.turn.clone().lock_owned().await;
+            let is_fresh = self.last.load().as_ref().is_some_and(|last| {
+                last.ended_at.elapsed()
+                    < if last.errors.is_empty() {
+                        age
+                    } else {
+                        FETCH_PAUSE
+                    }
+            });
+            if !is_fresh {
+                // A task of its own, so that a caller who leaves cannot stop the fetch.
+                let sets = self.clone();
+                let fetch = async move {
+                    sets.fetch().await;
+                    drop(turn);
+                };
+                Watchdog::current().task("key sets", fetch).await.ok();
+            }
         };
-        let task = tokio::spawn(Watchdog::current().watched("key sets", fetch));
-        let failed = |error: tokio::task::JoinError| (Instant::now(), vec![error.to_string()]);
-        task.await.unwrap_or_else(failed)
+        timeout(WAIT_LIMIT, fetched).await.ok();
+        self.last.load_full()
     }
 
-    /// Returns the errors.
-    async fn fetch(&self) -> Vec<String> {
+    async fn fetch(&self) {
+        let (began_at, is_first) = (Instant::now(), self.last.load().is_none());
         let fetched = futures::future::join_all(self.sources.iter().map(KeySource::fetch)).await;
         let known = self.known.load_full();
         let (mut sets, mut errors) = (known.1.clone(), Vec::new());
-        for (set, fetched) in sets.iter_mut().zip(fetched) {
+        for ((set, fetched), source) in sets.iter_mut().zip(fetched).zip(&self.sources) {
             match fetched {
-                Ok(keys) => *set = keys,
+                Ok(keys) if is_first || keys != *set => {
+                    warn_if_useless(source, &keys);
+                    *set = keys;
+                }
+                Ok(_) => {}
                 Err(error) => errors.push(error),
             }
         }
         if sets != known.1 {
             self.known.store(Arc::new((known.0 + 1, sets)));
         }
-        errors
+        let ended_at = Instant::now();
+        self.last.store(Some(Arc::new(Fetch {
+            began_at,
+            ended_at,
+            errors,
+        })));
+    }
+}
+
+fn warn_if_useless(source: &KeySource, keys: &[Value]) {
+    let is_usable = |key: &Value| key["kid"].is_string() && decoding_key(key).is_some();
+    if !keys.iter().any(is_usable) {
+        tracing::warn!(
+            "{} has no RSA or EC key for signatures with a `kid`, so its tokens are refused",
+            source.place()
+        );
     }
 }
 

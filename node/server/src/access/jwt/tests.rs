@@ -1,4 +1,4 @@
-use super::key_set::{FETCH_PAUSE, KEYS_MAX};
+use super::key_set::{FETCH_PAUSE, KEYS_MAX, WAIT_LIMIT};
 use super::*;
 use crate::access::api_key::hash;
 use base64::prelude::{BASE64_URL_SAFE_NO_PAD as BASE64, Engine};
@@ -172,6 +172,32 @@ async fn the_fetch_from_an_issuer_that_never_answers_ends() {
     let url = format!("http://{}/keys", silent.local_addr().unwrap());
     let (_file, mut options) = trusting(&Issuer::new("one"));
     options.sources = vec![url.parse().unwrap()];
-    let error = Jwt::new(options).reload().await.unwrap_err();
-    assert!(error.starts_with("cannot fetch"), "{error}");
+    let jwt = Jwt::new(options);
+    assert!(jwt.reload().await.unwrap_err().contains("is slow"));
+    tokio::time::sleep(7 * WAIT_LIMIT).await;
+    let error = jwt.reload().await.unwrap_err();
+    assert!(error.starts_with("cannot fetch http"), "{error}");
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_key_that_a_later_fetch_has_not_found_stays_refused() {
+    let (_file, options) = trusting(&Issuer::new("one"));
+    let (jwt, token) = (
+        Jwt::new(options),
+        Issuer::new("other").token(&json!({"sub": "s"})),
+    );
+    jwt.reload().await.unwrap();
+    let refused = Denied::Token("no key set has its `kid`");
+    for denied in [Denied::NewIssuerKey, refused.clone(), refused] {
+        tokio::time::advance(FETCH_PAUSE * 3 / 5).await;
+        assert_eq!(jwt.verify(&token, hash(&token)).await, Err(denied));
+    }
+}
+
+#[test]
+fn a_syntax_error_in_a_key_set_is_named_by_its_line() {
+    let file = NamedTempFile::new().unwrap();
+    std::fs::write(&file, "{\"keys\": [\n{},]}").unwrap();
+    let error = KeySource::File(file.path().to_owned()).check_file();
+    assert!(error.unwrap_err().contains("line 2"));
 }

@@ -11,6 +11,7 @@ use http::HeaderMap;
 use http::request::Parts;
 use std::borrow::Cow;
 use std::sync::Arc;
+use std::sync::atomic::Ordering::Relaxed;
 use steadfast_net::{Origin, Trust};
 use tonic::Status;
 
@@ -45,6 +46,8 @@ impl Identify {
             if let (Err(Denied::Revoked | Denied::Expired), Some(id)) = (&caller, id_of(&token)) {
                 facts.ended_key.get_or_init(|| id.to_owned());
             }
+            let is_new = matches!(caller, Err(Denied::NewIssuerKey));
+            facts.has_new_issuer_key.store(is_new, Relaxed);
             let caller = caller?;
             facts.caller.get_or_init(|| caller);
         }

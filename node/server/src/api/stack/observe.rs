@@ -8,6 +8,7 @@ use crate::api::rpc::{Kind, Rpc, Service};
 use crate::telemetry::{Answered, OTHER_METHOD};
 use http::{Request, Response};
 use std::sync::Arc;
+use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
 use steadfast_net::{Origin, Trust};
 use tokio::time::Instant;
@@ -49,6 +50,10 @@ impl Observe {
             }
         };
         let facts = Arc::new(Facts::default());
+        if let (Some(_), Some(value)) = (&self.1, parts.headers.get("x-forwarded-for")) {
+            let text = || String::from_utf8_lossy(value.as_bytes()).into_owned();
+            facts.forwarded_for.get_or_init(text);
+        }
         parts.extensions.insert(Arrived(arrived));
         parts.extensions.insert(facts.clone());
         let mut observed = (!is_forwarded).then(|| Observed::begin(self, rpc, origin, &facts));
@@ -89,7 +94,9 @@ impl Step for ReserveLine {
 
 /// Changes and the calls of system admins get a line. Reads and the calls of workers do not.
 fn is_audited(rpc: &Rpc) -> bool {
-    matches!(rpc.kind, Kind::Write | Kind::Update) || rpc.right == Right::SystemAdmin
+    // With these calls, a person decides the result of an activity.
+    let is_by_hand = rpc.name.ends_with("ById") && rpc.name.starts_with("Respond");
+    matches!(rpc.kind, Kind::Write | Kind::Update) || rpc.right == Right::SystemAdmin || is_by_hand
 }
 
 impl<'a> Observed<'a> {
@@ -132,6 +139,7 @@ impl<'a> Observed<'a> {
             is_operator: self.rpc.service == Service::Operator,
             namespace,
             code,
+            is_callers_fault: self.facts.has_new_issuer_key.load(Relaxed),
             took,
         };
         let calls = &api.shard.telemetry().calls;
@@ -168,6 +176,7 @@ impl<'a> Observed<'a> {
                 .iter()
                 .map(|it| it.address.to_string())
                 .collect(),
+            forwarded_for: text(self.facts.forwarded_for.get()),
             caller: text(caller.map(|caller| &caller.name)),
             key_id: text(key_id.or(self.facts.ended_key.get())),
             certificate: text(certificate),

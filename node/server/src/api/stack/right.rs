@@ -2,8 +2,8 @@
 //! forbidden namespace looks like a missing one.
 
 use super::body::message;
-use super::{Answer, Call, Facts, Next, Step};
-use crate::access::{Caller, Denied, Right, Role, check_stored_key};
+use super::{Answer, Call, Facts, Next, Step, bearer};
+use crate::access::{Caller, Callers, Denied, Right, Role, check_stored_key};
 use crate::api::Api;
 use crate::api::route::{Hidden, Reach};
 use crate::api::rpc::{Kind, Rpc, Service};
@@ -13,15 +13,16 @@ use std::sync::atomic::Ordering::Relaxed;
 use steadfast_engine::read::namespace;
 use tonic::Status;
 
-/// Holds whether the node has access control.
-pub(super) struct CheckRight(pub(super) Arc<Api>, pub(super) bool);
+/// Holds `None` on a node without access control.
+pub(super) struct CheckRight(pub(super) Arc<Api>, pub(super) Option<Arc<Callers>>);
 
 impl Step for CheckRight {
     async fn run(&self, call: Call, mut next: impl Next) -> Answer {
         let (api, rpc, facts) = (&*self.0, call.rpc, call.facts.clone());
-        if !self.1 || matches!(rpc.right, Right::Anyone | Right::Peer) {
+        let is_open = matches!(rpc.right, Right::Anyone | Right::Peer);
+        let Some(callers) = self.1.as_ref().filter(|_| !is_open) else {
             return next.call(call).await;
-        }
+        };
         let reach = || Reach::read(rpc.name, message(&call.request));
         facts.reach.get_or_init(reach);
         let mut revocations = api.shard.revocations();
@@ -31,13 +32,17 @@ impl Step for CheckRight {
         if rpc.kind != Kind::Poll && !rpc.kind.changes_nothing() {
             return next.call(call).await;
         }
-        // A call that waits ends with its key.
+        // A call that waits ends with its key or token.
+        let token = bearer(&call.parts.headers, false)?.into_owned();
+        let caller = facts.caller.get().ok_or(Denied::Missing)?;
+        let mut refusal = std::pin::pin!(callers.refusal(&token, caller));
         let mut answer = std::pin::pin!(next.call(call));
         loop {
             tokio::select! {
                 biased;
                 Ok(()) = revocations.changed() => check(api, rpc, &facts)?,
                 answer = &mut answer => return answer,
+                denied = &mut refusal => return Err(denied.into()),
             }
         }
     }

@@ -18,9 +18,12 @@ SERVICE = "steadfast.steadfast.svc.cluster.local"
 DOMAIN = "steadfast-nodes.steadfast.svc.cluster.local"
 EVERYTHING = "backup.enabled=true,serviceMonitor.enabled=true,tls.clientAuth=required,tls.clientSecret=client"
 PLAINTEXT = "backup.enabled=true,serviceMonitor.enabled=true,tls.enabled=false,accessControl.enabled=false"
+SHRUNK = "joinMember=1,founders=5,replicas=3,removedMembers={4,5},listenHost=[::]"
 REFUSED = {
     "founders=2,replicas=2": "founders must be",
     "replicas=5": "set joinMember",
+    "joinMember=1,replicas=1,removedMembers={3}": "node 2 would lose its pod",
+    "tls.serverSecret=a": "set both",
     "tls.enabled=false": "needs tls.enabled",
     "tls.clientAuth=false": "in quotes",
     "tls.clientAuth=required,backup.enabled=true": "need tls.clientSecret",
@@ -44,7 +47,7 @@ def render(box: Sandbox, *options: str) -> dict[str, Any]:
 
 
 def check_templates(box: Sandbox) -> None:
-    for values in ["replicas=3", "founders=5,replicas=5", EVERYTHING, PLAINTEXT]:
+    for values in ["replicas=3", "founders=5,replicas=5", SHRUNK, EVERYTHING, PLAINTEXT]:
         helm(box, "lint", "--strict", CHART, "--set", values)
         objects = render(box, "--set", values)
         nodes = objects["StatefulSet/steadfast"]["spec"]
@@ -52,6 +55,7 @@ def check_templates(box: Sandbox) -> None:
         assert objects[f"Service/{nodes['serviceName']}"]["spec"]["publishNotReadyAddresses"]
         labels = nodes["template"]["metadata"]["labels"]
         assert objects["Service/steadfast"]["spec"]["selector"] == labels
+        assert [port["port"] for port in objects["Service/steadfast"]["spec"]["ports"]] == [7233, 8233]
         assert objects["PodDisruptionBudget/steadfast"]["spec"]["selector"]["matchLabels"] == labels
     for values, reason in REFUSED.items():
         refused = refusal(partial(render, box, "--set", values))
@@ -68,8 +72,14 @@ class Kubelet:
     def files(self, volume: Any) -> dict[str, str]:
         if "configMap" in volume:
             return dict(self.objects[f"ConfigMap/{volume['configMap']['name']}"]["data"])
-        secret = self.secrets[volume["secret"]["secretName"]]
-        items = volume["secret"].get("items", [{"key": key, "path": key} for key in secret])
+        if "projected" in volume:
+            sources = [source["secret"] for source in volume["projected"]["sources"]]
+            return {path: text for it in sources for path, text in self.secret_files(it["name"], it).items()}
+        return self.secret_files(volume["secret"]["secretName"], volume["secret"])
+
+    def secret_files(self, name: str, source: Any) -> dict[str, str]:
+        secret = self.secrets[name]
+        items = source.get("items", [{"key": key, "path": key} for key in secret])
         return {item["path"]: secret[item["key"]].read_text() for item in items}
 
     def machine(self, host: str, pod: Any) -> Machine:
@@ -89,7 +99,7 @@ class Kubelet:
                 continue
             for name, text in self.files(volume).items():
                 (folder / name).write_text(text)
-                (folder / name).chmod(volume.get("secret", {}).get("defaultMode", 0o644))
+                (folder / name).chmod(volume.get("secret", volume.get("projected", {})).get("defaultMode", 0o644))
         return machine
 
     def node_pod(self) -> Any:
@@ -164,7 +174,16 @@ def check_pods(box: Sandbox) -> None:
     (box.folder / "metrics-key").write_text(admin(*documented(manual(), "steadfast key create")[1:]))
     kubelet.scrape(3)
 
-    kubelet.objects = render(box, *options, "--set", "joinMember=1,replicas=4")
+    # The same certificates, as cert-manager stores them.
+    own = secrets.pop("steadfast-tls")
+    for name, ca in [("server", "ca.pem"), ("peer", "peer-ca.pem")]:
+        secrets[name] = {"tls.crt": own[f"{name}.pem"], "tls.key": own[f"{name}.key"], "ca.crt": own[ca]}
+    for machine in kubelet.machines.values():
+        for file in machine.path("/tls").iterdir():
+            file.unlink()
+    managed = "joinMember=1,replicas=4,tls.serverSecret=server,tls.peerSecret=peer"
+    kubelet.objects = render(box, *options, "--set", managed)
+    kubelet.scrape(3)
     for ordinal in sorted(nodes, reverse=True):
         stop(nodes[ordinal])
         nodes[ordinal] = kubelet.start(ordinal)

@@ -14,6 +14,7 @@ import chart
 import container
 import debian
 import monitoring
+import nginx
 from sandbox import Sandbox
 
 ISOLATED = ["unshare", "--mount", "--net", "--pid", "--fork", "--kill-child"]
@@ -36,6 +37,7 @@ CHECKS = [
     Check("chart-templates", chart.check_templates, ["helm"], is_isolated=False),
     Check("chart-pods", chart.check_pods, ["helm"]),
     Check("chart-plaintext", chart.check_plaintext_pod, ["helm"]),
+    Check("nginx", nginx.check_nginx, ["nginx"]),
     Check("monitoring-rules", monitoring.check_rules, ["promtool"], is_isolated=False),
     Check("monitoring-scrapes", monitoring.check_scrapes, ["prometheus"]),
 ]

@@ -85,6 +85,10 @@ def verify_units(machine: Machine) -> None:
     units = machine.path("/lib/systemd/system")
     for target in Path("/lib/systemd/system").glob("*.target"):
         shutil.copy(target, units)
+    # The reload needs the shell that each system has.
+    shell = machine.path("/bin/sh")
+    shell.parent.mkdir(exist_ok=True)
+    shell.touch(mode=0o755)
     words = ["systemd-analyze", "verify", f"--root={machine.root}", "--man=no", *(str(units / unit) for unit in UNITS)]
     ended = subprocess.run(words, capture_output=True, text=True)
     # An unknown key is only a warning.

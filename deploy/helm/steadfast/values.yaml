@@ -13,12 +13,19 @@ firstId: 1
 replicas: 3
 # The id of the member through which new pods join. 0 begins a cluster.
 joinMember: 0
+# The ids that `steadfast cluster remove` has removed. The chart drops only their pods.
+removedMembers: []
 clusterDomain: cluster.local
+# The nodes listen on this address. Set "[::]" for pods with IPv6.
+listenHost: ""
 
 tls:
   enabled: true
   # Holds server.pem, server.key, ca.pem, peer.pem, peer.key and peer-ca.pem.
   secret: steadfast-tls
+  # In place of `secret`: two secrets with tls.crt, tls.key and ca.crt, as cert-manager writes them.
+  serverSecret: ""
+  peerSecret: ""
   # off, optional or required.
   clientAuth: "off"
   # With required: a secret of the type kubernetes.io/tls, for backups and the ServiceMonitor.
@@ -60,6 +67,8 @@ podAnnotations: {}
 
 service:
   type: ClusterIP
+  # With another type than ClusterIP, the port of the page and the HTTP API needs this switch.
+  exposeHttp: false
   annotations: {}
 
 serviceMonitor:

@@ -105,6 +105,10 @@ const NOT_RUN: &[(&str, &str)] = &[
     ("kubectl", DEPLOYS),
     ("helm", DEPLOYS),
     (
+        "systemctl reload steadfast",
+        "it needs root, and a running unit",
+    ),
+    (
         "systemctl enable --now steadfast",
         "it needs root, and changes the machine",
     ),

@@ -28,3 +28,12 @@ app.kubernetes.io/instance: {{ .Release.Name | quote }}
 {{ include "steadfast.labels" . }}
 app.kubernetes.io/component: node
 {{- end }}
+
+{{/* The secret with the CA that clients trust, and its key there. */}}
+{{- define "steadfast.caSecret" -}}
+{{ .Values.tls.serverSecret | default .Values.tls.secret | quote }}
+{{- end }}
+
+{{- define "steadfast.caKey" -}}
+{{ if .Values.tls.serverSecret }}ca.crt{{ else }}ca.pem{{ end }}
+{{- end }}

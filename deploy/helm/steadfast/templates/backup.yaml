@@ -70,8 +70,8 @@ spec:
             # The nodes' private keys stay out of this pod.
             - name: tls
               secret:
-                secretName: {{ quote .Values.tls.secret }}
-                items: [{ key: ca.pem, path: ca.pem }]
+                secretName: {{ include "steadfast.caSecret" . }}
+                items: [{ key: {{ include "steadfast.caKey" . }}, path: ca.pem }]
             {{- end }}
             {{- if $hasCertificate }}
             - name: client

@@ -27,7 +27,7 @@ spec:
       tlsConfig:
         serverName: {{ include "steadfast.host" . }}
         ca:
-          secret: { name: {{ quote .Values.tls.secret }}, key: ca.pem }
+          secret: { name: {{ include "steadfast.caSecret" . }}, key: {{ include "steadfast.caKey" . }} }
         {{- with .Values.tls.clientSecret }}
         cert:
           secret: { name: {{ quote . }}, key: tls.crt }

@@ -10,6 +10,9 @@ spec:
   selector: {{- include "steadfast.nodeLabels" . | nindent 4 }}
   ports:
     - { name: grpc, port: 7233, targetPort: grpc }
+    {{- if or (eq .Values.service.type "ClusterIP") .Values.service.exposeHttp }}
+    - { name: http, port: 8233, targetPort: http }
+    {{- end }}
 ---
 # Gives each node its host name.
 apiVersion: v1

@@ -53,6 +53,11 @@ spec:
             {{- else }}
             - --initial-members={{ include "steadfast.initialMembers" . }}
             {{- end }}
+            {{- with .Values.listenHost }}
+            - --grpc-address={{ . }}:7233
+            - --raft-address={{ . }}:7234
+            - --http-address={{ . }}:8233
+            {{- end }}
             - --memory-mib={{ int .Values.memoryMib }}
             - --dynamic-config-file=/config/dynamic-config.yaml
             {{- if .Values.tls.enabled }}
@@ -106,7 +111,25 @@ spec:
             name: {{ $name }}
         {{- if .Values.tls.enabled }}
         - name: tls
+          {{- if .Values.tls.serverSecret }}
+          projected:
+            defaultMode: 0440
+            sources:
+              - secret:
+                  name: {{ quote .Values.tls.serverSecret }}
+                  items:
+                    - { key: tls.crt, path: server.pem }
+                    - { key: tls.key, path: server.key }
+                    - { key: ca.crt, path: ca.pem }
+              - secret:
+                  name: {{ quote .Values.tls.peerSecret }}
+                  items:
+                    - { key: tls.crt, path: peer.pem }
+                    - { key: tls.key, path: peer.key }
+                    - { key: ca.crt, path: peer-ca.pem }
+          {{- else }}
           secret: { secretName: {{ quote .Values.tls.secret }}, defaultMode: 0440 }
+          {{- end }}
         {{- end }}
         {{- if .Values.accessControl.enabled }}
         - name: admin

@@ -6,8 +6,10 @@ import { address, taskQueue } from './settings';
 async function work(identity: string): Promise<void> {
   Runtime.install({ logger: new DefaultLogger('WARN') });
   const connection = await NativeConnection.connect({ address });
-  const workflowsPath = require.resolve('./workflows');
-  const worker = await Worker.create({ connection, taskQueue, identity, workflowsPath, activities });
+  // Bundling the workflows takes seconds. A worker that must start quickly gets a finished bundle.
+  const codePath = process.env.WORKFLOW_BUNDLE;
+  const workflows = codePath ? { workflowBundle: { codePath } } : { workflowsPath: require.resolve('./workflows') };
+  const worker = await Worker.create({ connection, taskQueue, identity, activities, ...workflows });
   console.log('ready for orders');
   await worker.run();
   await connection.close();

@@ -6,6 +6,7 @@ use crate::cluster::Cluster;
 use crate::payments::Payments;
 use crate::program::Program;
 use crate::sdk::typescript;
+use std::path::Path;
 use std::time::Duration;
 use steadfast_proto::temporal::enums::v1::{EventType, RetryState};
 use steadfast_proto::temporal::history::v1::HistoryEvent;
@@ -47,10 +48,16 @@ impl Shop {
     /// # Errors
     /// [`Error`] when the worker does not get ready.
     pub async fn worker(&self, node: u64, identity: &str) -> Result<Program, Error> {
+        let mut command = typescript("order/out/worker.js")?;
+        let bundle = command
+            .get_args()
+            .map(|it| Path::new(it).with_file_name("bundle.js"))
+            .next();
         let mut worker = Program::start(
             identity,
-            typescript("order/out/worker.js")?
+            command
                 .arg(identity)
+                .envs(bundle.map(|path| ("WORKFLOW_BUNDLE", path)))
                 .env("TEMPORAL_ADDRESS", &self.cluster.addresses(node).grpc)
                 .env("BANK_URL", self.payments.url()),
         )?;

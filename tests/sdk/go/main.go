@@ -112,11 +112,21 @@ func (p *program) play() {
 	}
 	ended.Wait()
 	p.checkLedger(results)
+	for _, kind := range p.missingKinds() {
+		p.complain("no %s was acknowledged", kind)
+	}
+}
+
+// missingKinds returns the kinds of calls of which none was acknowledged yet.
+func (p *program) missingKinds() (missing []string) {
+	p.lock.Lock()
+	defer p.lock.Unlock()
 	for _, kind := range []string{"signal", "update", "rejected update", "cancelled workflow", "query"} {
 		if p.counts[kind] == 0 {
-			p.complain("no %s was acknowledged", kind)
+			missing = append(missing, kind)
 		}
 	}
+	return missing
 }
 
 // describe reads a workflow without search attributes and memo. The SDK and its users read fields of

@@ -73,7 +73,8 @@ func (p *player) play(playing context.Context) State {
 			break
 		}
 	}
-	for turn := 1; playing.Err() == nil; turn++ {
+	// On a busy machine, SIGTERM can come before each kind of call has had its turn.
+	for turn := 1; playing.Err() == nil || (turn <= 15 && len(p.missingKinds()) > 0); turn++ {
 		p.turn(turn)
 		time.Sleep(turnPause)
 	}

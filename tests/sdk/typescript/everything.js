@@ -45,6 +45,10 @@ function count(what, number = 1) {
   counts[what] = (counts[what] ?? 0) + number;
 }
 
+function missingKinds() {
+  return KINDS.filter((kind) => !counts[kind]);
+}
+
 function complain(line) {
   wrong.push(line);
   console.log(`WRONG ${line}`);
@@ -101,7 +105,8 @@ class Player {
     const state = { name: this.name, round: 0, signals: {}, updates: {}, repeated: 0, finish: false, wrong: [] };
     const options = { taskQueue, workflowId: this.name, args: [state, LEDGER] };
     while (!(await this.call('start', () => this.start('everything', options))));
-    for (let turn = 1; playing; turn += 1) {
+    // On a busy machine, SIGTERM can come before each kind of call has had its turn.
+    for (let turn = 1; playing || (turn <= 15 && missingKinds().length > 0); turn += 1) {
       await this.turn(turn);
       await sleep(TURN_PAUSE);
     }
@@ -268,9 +273,7 @@ async function play(address) {
   const players = Array.from({ length: PLAYERS }, (_, number) => new Player(client, `player-${number}`));
   const states = await Promise.all(players.map((player) => player.play()));
   await ledger.checkLedger(states);
-  for (const kind of KINDS) {
-    if (!counts[kind]) complain(`no ${kind} was acknowledged`);
-  }
+  for (const kind of missingKinds()) complain(`no ${kind} was acknowledged`);
 }
 
 async function main() {

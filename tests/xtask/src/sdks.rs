@@ -53,9 +53,14 @@ pub(crate) fn install() -> Result<(), String> {
         fs::copy(&from, environments.join(settings)).map_err(|error| fault(&from, &error))?;
     }
     let tsc = typescript.join("node_modules/.bin/tsc");
-    [order, environments]
-        .iter()
-        .try_for_each(|folder| run(folder, &tsc, ["--noCheck", "--noResolve"]))
+    for folder in [&order, &environments] {
+        run(folder, &tsc, ["--noCheck", "--noResolve"])?;
+    }
+    // Once for all tests: on a busy machine, each worker would need up to a minute for this.
+    let bundle = "require('@temporalio/worker')
+        .bundleWorkflowCode({ workflowsPath: require.resolve('./out/workflows') })
+        .then(({ code }) => require('node:fs').writeFileSync('out/bundle.js', code))";
+    run(&order, "node", ["--eval", bundle])
 }
 
 /// Copies the tests of the web page and the page's script to where they find the installed packages,

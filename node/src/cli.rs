@@ -262,7 +262,7 @@ enum ParseError {
 /// Also returns the warnings about the environment.
 fn parse(args: &[OsString], version: &'static str) -> Result<(Line, Vec<String>), ParseError> {
     let file = std::env::var_os("STEADFAST_CONFIG");
-    let mut command = config::with_file(command().version(version), args, file)
+    let (mut command, keys) = config::with_file_and_keys(command().version(version), args, file)
         .map_err(|error| ParseError::Wrong(error.into()))?;
     let matches = command
         .try_get_matches_from_mut(args)
@@ -270,7 +270,9 @@ fn parse(args: &[OsString], version: &'static str) -> Result<(Line, Vec<String>)
     let line = Line::from_arg_matches(&matches).map_err(|error| convert_clap_error(&error))?;
     let names = std::env::vars_os().filter_map(|(name, _)| name.into_string().ok());
     let chosen = matches.subcommand_name().unwrap_or_default();
-    Ok((line, variables::warnings(&command, chosen, names)))
+    let mut warnings = variables::warnings(&command, chosen, names);
+    warnings.extend(variables::file_warnings(&command, chosen, &keys));
+    Ok((line, warnings))
 }
 
 fn convert_clap_error(error: &clap::Error) -> ParseError {

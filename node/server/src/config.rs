@@ -38,8 +38,8 @@ pub enum ConfigError {
     },
     /// No command has an option of that name.
     #[error(
-        "{path}: no option is named `{key}`; keys are the flags' names, \
-         see `steadfast server --help`"
+        "{path}: no option is named `{key}`; keys are the flags' names without the dashes in front, \
+         such as `node-id`; see --help"
     )]
     UnknownKey { path: PathBuf, key: String },
     /// A table or a date where a value was expected.
@@ -65,8 +65,17 @@ pub fn with_file(
     args: &[OsString],
     env: Option<OsString>,
 ) -> Result<clap::Command, ConfigError> {
+    with_file_and_keys(command, args, env).map(|(command, _)| command)
+}
+
+/// As [`with_file`], and returns the keys of the file.
+pub fn with_file_and_keys(
+    command: clap::Command,
+    args: &[OsString],
+    env: Option<OsString>,
+) -> Result<(clap::Command, Vec<String>), ConfigError> {
     let Some(path) = file_name(args).or(env).map(PathBuf::from) else {
-        return Ok(command);
+        return Ok((command, Vec::new()));
     };
     let values = read(&path)?;
     let mut known = BTreeSet::new();
@@ -77,7 +86,7 @@ pub fn with_file(
             key: key.clone(),
         });
     }
-    Ok(set_defaults(command, &values))
+    Ok((set_defaults(command, &values), values.into_keys().collect()))
 }
 
 fn file_name(args: &[OsString]) -> Option<OsString> {

@@ -142,6 +142,12 @@ pub(super) fn run_with(args: &BackupArgs, more: &MoreArgs) -> Result<(), Failure
 /// Reads a whole backup, and compares it with its checksums.
 #[doc(hidden)]
 pub fn verify(args: &VerifyArgs) -> Result<(), Failure> {
+    if !args.dir.exists() {
+        let missing = args.dir.display();
+        return Err(Failure::failed(format!(
+            "{missing} does not exist; check the path"
+        )));
+    }
     refuse_series(&args.dir)?;
     let (files, bytes) = check(&args.dir)?;
     say(&format!(

@@ -1,6 +1,7 @@
 //! Logging to standard error, one line per event: text on a terminal, JSON otherwise.
 
 use std::io::{self, IsTerminal, Write};
+use tracing::level_filters::LevelFilter;
 use tracing_subscriber::filter::EnvFilter;
 use tracing_subscriber::fmt::MakeWriter;
 
@@ -23,7 +24,9 @@ pub fn start(level: &str, format: Format, label: Option<u64>) -> Result<(), Stri
     // Internal messages of libraries do not help operators. openraft logs an orderly stop as an
     // error; the node itself logs real failures.
     let quiet = "openraft=off,h2=error,hyper=error,tonic=warn,tower=error,sled=error";
-    let filter = EnvFilter::try_new(format!("{quiet},{}", with_server_modules(level)))
+    let (mistake, given) = (mistyped_level(level), with_server_modules(level));
+    let default = mistake.map_or("", |_| "info,");
+    let filter = EnvFilter::try_new(format!("{quiet},{default}{given}"))
         .map_err(|error| format!("--log-level {level}: {error}; use for example `info`"))?;
     let terminal = io::stderr().is_terminal();
     let json = match format {
@@ -44,7 +47,19 @@ pub fn start(level: &str, format: Format, label: Option<u64>) -> Result<(), Stri
     } else {
         builder.with_ansi(terminal).try_init()
     };
-    started.map_err(|error| format!("cannot start logging: {error}"))
+    started.map_err(|error| format!("cannot start logging: {error}"))?;
+    if let Some(word) = mistake {
+        tracing::warn!("--log-level: `{word}` is no level; use error, warn, info, debug or trace");
+    }
+    Ok(())
+}
+
+/// Returns a word that a filter takes for a module although none of ours has that name. Such a
+/// filter alone would turn the log off.
+fn mistyped_level(filter: &str) -> Option<&str> {
+    let is_word = !filter.is_empty() && !filter.contains([',', '=', ':']);
+    let is_known = filter.starts_with("steadfast") || filter.parse::<LevelFilter>().is_ok();
+    (is_word && !is_known).then_some(filter)
 }
 
 /// Lets a filter such as `steadfast::shard=debug` reach the server's crate. `steadfast=debug` needs
@@ -100,6 +115,23 @@ fn with_label(labelled: Labelled, line: &[u8]) -> Vec<u8> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_word_that_is_no_level_is_a_mistake() {
+        let filters = [
+            "warning",
+            "inof",
+            "WARN",
+            "off",
+            "steadfast",
+            "h2=debug",
+            "a::b",
+        ];
+        assert_eq!(
+            Vec::from_iter(filters.into_iter().filter_map(mistyped_level)),
+            filters[..2]
+        );
+    }
 
     #[test]
     fn a_filter_for_a_module_of_steadfast_reaches_the_server() {

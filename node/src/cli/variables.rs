@@ -1,4 +1,4 @@
-//! Finds the `STEADFAST_` variables that have no effect, so that a mistyped one is noticed.
+//! Finds the `STEADFAST_` variables and the keys of a file that have no effect, so that a mistyped one is noticed.
 
 use std::collections::BTreeSet;
 use steadfast_server::config::did_you_mean;
@@ -29,6 +29,23 @@ pub(super) fn warnings(
     ours.filter_map(warning).collect()
 }
 
+/// Returns a warning for each of the `keys` of a file that only other commands than `chosen` read.
+pub(super) fn file_warnings(all: &clap::Command, chosen: &str, keys: &[String]) -> Vec<String> {
+    let Some(own) = all
+        .find_subcommand(chosen)
+        .filter(|_| SERVERS.contains(&chosen))
+    else {
+        return Vec::new();
+    };
+    let options = || all.get_arguments().chain(own.get_arguments());
+    let unused = keys
+        .iter()
+        .filter(|key| options().all(|it| it.get_long() != Some(key)));
+    let warning =
+        |key| format!("the key `{key}` of the file has no effect on `steadfast {chosen}`");
+    unused.map(warning).collect()
+}
+
 /// Kubernetes sets variables for each Service, and the manual uses two for scripts.
 fn is_foreign(name: &str) -> bool {
     ["STEADFAST_BIN", "STEADFAST_IMAGE"].contains(&name)
@@ -53,16 +70,25 @@ mod tests {
     use super::*;
 
     #[test]
+    fn a_server_warns_of_the_keys_of_other_commands() {
+        let keys = ["log-level", "tls", "tls-dir"].map(str::to_owned);
+        let of = |chosen| file_warnings(&crate::cli::command(), chosen, &keys);
+        let warning = "the key `tls` of the file has no effect on `steadfast server`";
+        assert_eq!(of("server"), [warning]);
+        assert!(of("cluster").is_empty());
+    }
+
+    #[test]
     fn a_variable_without_effect_gets_a_warning_and_a_likely_name() {
         let names = "PATH STEADFAST_LOG_LEVEL STEADFAST_DATA_DIR STEADFAST_DATADIR \
-                     STEADFAST_ACCESS_CONTROL STEADFAST_PORT_7233_TCP";
+                     STEADFAST_TLS_DIR STEADFAST_PORT_7233_TCP";
         let of = |chosen| {
             let names = names.split(' ').map(str::to_owned);
             warnings(&crate::cli::command(), chosen, names)
         };
         let unknown = "STEADFAST_DATADIR has no effect, because no option has this name";
         let mistyped = format!("{unknown}; did you mean STEADFAST_DATA_DIR?");
-        let of_other = "STEADFAST_ACCESS_CONTROL has no effect on `steadfast dev`";
+        let of_other = "STEADFAST_TLS_DIR has no effect on `steadfast dev`";
         assert_eq!(of("dev"), [&mistyped, of_other]);
         assert_eq!(of("server"), [mistyped]);
         assert_eq!(of("cluster"), [unknown]);

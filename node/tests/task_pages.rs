@@ -197,3 +197,28 @@ async fn a_signal_during_a_task_for_an_update_does_not_cut_its_pages() {
     update.abort();
     node.stop().await;
 }
+
+#[tokio::test]
+async fn the_last_page_has_the_events_that_came_after_the_first() {
+    let dir = tempfile::tempdir().unwrap();
+    let node = Node::start(options(dir.path())).await.unwrap();
+    let mut caller = Caller::start(&node).await;
+    let mut request = wire::GetWorkflowExecutionHistoryRequest {
+        namespace: "default".into(),
+        execution: execution(),
+        ..Default::default()
+    };
+    let mut events = 0;
+    while events == 0 || !request.next_page_token.is_empty() {
+        let page = caller
+            .0
+            .get_workflow_execution_history(timed(request.clone()));
+        let page = page.await.unwrap().into_inner();
+        events += History::decode(page.history).unwrap().events.len();
+        request.next_page_token = page.next_page_token;
+        caller.signal().await;
+    }
+    // The start, its task, and one signal between the two pages.
+    assert_eq!(events, PAGE_BATCHES_MAX + 3);
+    node.stop().await;
+}

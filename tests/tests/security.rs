@@ -1,6 +1,7 @@
 //! TLS, API keys, roles and the audit log, on real nodes.
 
 mod api_key;
+mod callbacks;
 mod keys;
 mod limits;
 mod matrix;

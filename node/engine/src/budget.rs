@@ -18,6 +18,11 @@ const RECORD_STEPS: u64 = 10;
 const EVENT_STEPS: u64 = 4;
 const BYTES_PER_STEP: u64 = 256;
 
+/// Returns the price of reading or writing a record with this many bytes.
+pub(crate) const fn record_steps(bytes: u64) -> u64 {
+    RECORD_STEPS + bytes / BYTES_PER_STEP
+}
+
 /// Reads a value of [`BUDGET_KEY`].
 pub(crate) fn parse(json: &str) -> Option<u64> {
     let steps = serde_json::from_str(json).ok();
@@ -33,6 +38,9 @@ pub(crate) fn parse(json: &str) -> Option<u64> {
 pub struct Budget {
     steps: u64,
     used: Cell<u64>,
+    /// The steps of reads by key. They make long work pause, but no mutation is refused for them:
+    /// its caller cannot read less.
+    read: Cell<u64>,
 }
 
 impl Budget {
@@ -41,6 +49,7 @@ impl Budget {
         Self {
             steps,
             used: Cell::new(0),
+            read: Cell::new(0),
         }
     }
 
@@ -52,7 +61,13 @@ impl Budget {
 
     /// Pays for a record with this many bytes.
     pub(crate) fn spend_record(&self, bytes: u64) {
-        self.spend(RECORD_STEPS + bytes / BYTES_PER_STEP);
+        self.spend(record_steps(bytes));
+    }
+
+    /// Pays for a record with this many bytes that was read by its key.
+    pub(crate) fn spend_read(&self, bytes: u64) {
+        self.read
+            .set(self.read.get().saturating_add(record_steps(bytes)));
     }
 
     /// Pays for a record that a scan has returned.
@@ -69,7 +84,7 @@ impl Budget {
 
     #[must_use]
     pub fn is_spent(&self) -> bool {
-        self.used.get() >= self.steps
+        self.used.get().saturating_add(self.read.get()) >= self.steps
     }
 
     /// Returns the steps so far. The last piece of work can exceed the budget.

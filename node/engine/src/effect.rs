@@ -1,6 +1,7 @@
 //! Follow-up work for the shell. Effects are hints: each can be derived again from the state, and it is
 //! harmless to run an effect twice.
 
+use crate::deployment::VersionId;
 use crate::id::{QueueKey, Reservation, RunRef};
 use crate::mutation::TaskToken;
 use crate::outgoing::Destination;
@@ -14,7 +15,11 @@ use steadfast_proto::temporal::protocol::v1::Message;
 #[derive(Debug, Clone, PartialEq)]
 pub enum Effect {
     /// A task was queued: a waiting poller may claim it.
-    TaskQueued { queue: QueueKey },
+    TaskQueued {
+        queue: QueueKey,
+        /// The version whose workers get the task.
+        version: Option<VersionId>,
+    },
     /// A task was assigned to a reserved poll. The node with the poll's boot id delivers the task.
     TaskAssigned {
         /// The poll that gets the task.

@@ -14,6 +14,7 @@ pub(crate) mod nexus;
 mod outbox;
 
 mod close;
+mod external_payloads;
 mod find;
 mod limits;
 mod links;
@@ -94,8 +95,9 @@ pub struct Execution<'set, 'tables> {
     pub(crate) leaves_callbacks: bool,
     /// The next run of the chain has the callbacks that wait for the workflow's end.
     passes_callbacks_on: bool,
-    /// The number of paused activities of each type, once this change has counted them.
-    paused_types: Option<std::collections::BTreeMap<String, usize>>,
+    /// The number of paused activities of each type, once a change under older rules has counted
+    /// them. One workflow task can cancel thousands.
+    paused_types: Option<std::collections::BTreeMap<String, u32>>,
 }
 
 impl<'set, 'tables> Execution<'set, 'tables> {
@@ -230,6 +232,9 @@ impl<'set, 'tables> Execution<'set, 'tables> {
             self.run.state_transitions += 1;
         }
         self.write_batches();
+        if self.closed_here {
+            self.list_external_payloads();
+        }
         let has_other_status = self.is_open() && self.run.status != self.listed_status;
         if self.is_new
             || has_other_status

@@ -42,6 +42,7 @@ pub mod reply;
 pub mod restore;
 pub mod resume;
 pub mod retry;
+pub mod round;
 pub mod routing;
 pub mod rules;
 pub mod schedule;

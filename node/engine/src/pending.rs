@@ -5,7 +5,8 @@
 use crate::deployment::VersionId;
 use crate::execution::activity::timeout::expected_due_items;
 use crate::id::{QueueKey, RunRef, TaskKind};
-use crate::tables::{ActivityState, DueKind, Key, Record, Run, WorkflowTaskPhase, keys};
+use crate::reply::Fault;
+use crate::tables::{ActivityState, DueKind, Key, Record, Run, WorkflowTaskPhase, WriteSet, keys};
 use crate::time::Timestamp;
 
 /// An entry of an index.
@@ -67,6 +68,16 @@ pub(crate) fn needed(run: &RunRef, key: &[u8], record: &Record) -> Vec<Needed> {
     } else {
         Vec::new()
     }
+}
+
+/// Removes the entries of the record under a key. The close of a run leaves them.
+pub(crate) fn withdraw(set: &mut WriteSet<'_>, run: &RunRef, key: &[u8]) -> Result<(), Fault> {
+    if let Some(record) = set.get(key)? {
+        for needed in needed(run, key, &record) {
+            set.delete(needed.key(run));
+        }
+    }
+    Ok(())
 }
 
 fn needed_by_run(run: &Run) -> Vec<Needed> {

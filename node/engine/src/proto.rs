@@ -34,6 +34,15 @@ pub(crate) fn json_payload(text: &str) -> Payload {
     }
 }
 
+/// Returns whether Temporal leaves a value out of a new memo. It keeps JSON's `null`.
+pub(crate) fn is_no_value(payload: &Payload) -> bool {
+    match payload.metadata.get("encoding").map(|name| &name[..]) {
+        Some(b"binary/null") => true,
+        Some(b"json/plain") => payload.data == "[]",
+        Some(_) | None => false,
+    }
+}
+
 /// As [`json_payload`], for fields that hold several payloads.
 pub(crate) fn json_payloads(text: &str) -> Payloads {
     Payloads {

@@ -115,8 +115,8 @@ pub fn outbox(
 ) -> Result<Vec<MessageRef>, Fault> {
     let all = outbox_prefix();
     let from = after.map_or_else(|| all.clone(), |after| prefix_end(&message_key(after)));
-    let found = tables.scan(&from, &prefix_end(&all), limit, false)?;
-    let named = found.into_iter().map(|(key, _)| message_of_key(&key));
+    let found = tables.keys(&from, &prefix_end(&all), limit, false)?;
+    let named = found.iter().map(|key| message_of_key(key));
     named
         .map(|message| message.ok_or_else(|| Fault::Decode("a message's key is short".to_owned())))
         .collect()

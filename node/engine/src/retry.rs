@@ -243,7 +243,7 @@ pub fn interval(policy: &RetryPolicy, attempt: i32) -> Span {
 }
 
 /// Returns the delay that an application failure requests. It overrides the policy and its maximum.
-fn next_retry_delay(failure: &Failure) -> Option<Span> {
+pub(crate) fn next_retry_delay(failure: &Failure) -> Option<Span> {
     match failure.failure_info.as_ref() {
         Some(FailureInfo::ApplicationFailureInfo(info)) => info
             .next_retry_delay

@@ -12,7 +12,7 @@ mod overrides;
 mod state;
 
 pub use backlog::UnroutedTasks;
-pub use overrides::VersionOverride;
+pub use overrides::{VersionOverride, pin_without_version};
 pub(crate) use overrides::{accept_override, admit};
 pub(crate) use state::{Behavior, CompletingWorker};
 

@@ -4,6 +4,7 @@
 
 use crate::cron::ZoneData;
 use crate::id::WorkerVersion;
+use crate::proto::is_no_value;
 use crate::reply::Refusal;
 use crate::tables::{Meta, WriteSet};
 use crate::time::Span;
@@ -32,8 +33,8 @@ macro_rules! rules {
     };
 }
 
-// A released engine version is frozen, and a test holds that. Version 3 is released, so the next
-// rule takes version 4 and raises `ENGINE_VERSION`.
+// A released engine version is frozen, and a test holds that. Version 3 is released, so new
+// rules take version 4.
 rules! {
     TasksLeaveAfterAllCommands 2
         "An activity that is scheduled and cancelled in one workflow task never runs.";
@@ -163,6 +164,30 @@ rules! {
         "Workflows, updates and standalone activities have completion callbacks. A start can attach links alone.";
     WorkflowPause 3
         "Operators pause and unpause workflows.";
+    ReadsArePaid 4
+        "Long work also pauses for the bytes that it has read.";
+    PausesAreCounted 4
+        "A run counts its paused activities, so that a call about one activity reads no other.";
+    DeletionLeavesNothing 4
+        "The deletion of a run removes its waiting tasks and time-outs. The deletion of a namespace gives each callback one attempt.";
+    AttachedActivityStarts 4
+        "A repeated start that had attached to a standalone activity gets its first answer.";
+    AnyFailureById 4
+        "An activity can be failed by its id with any kind of failure.";
+    TimeoutAfterCancelRequest 4
+        "An activity that times out after a request to cancel names that request as its retry state.";
+    LifeBeginsAfterBackoff 4
+        "The least interval between two runs of a chain counts from the end of the first run's back-off.";
+    PinWithoutVersion 4
+        "A pinned override without a version takes the version of a pinned workflow.";
+    OwnPinOfChild 4
+        "A child with its own pinned override inherits no version.";
+    NoNullsInNewRuns 4
+        "A new run has no null values and no empty lists in its memo, and no empty set of search attributes.";
+    ExternalPayloads 4
+        "A run counts the payloads that its workers keep in external storage.";
+    OperatedStandaloneActivities 4
+        "Resets and new options act on a standalone activity as in Temporal 1.32.";
 }
 
 impl Meta {
@@ -233,7 +258,13 @@ impl WriteSet<'_> {
     }
 
     /// Returns a memo as events store it. Only older rules keep an empty memo.
-    pub(crate) fn memo_for_event(&self, memo: Option<Memo>) -> Option<Memo> {
+    pub(crate) fn memo_for_event(&self, mut memo: Option<Memo>) -> Option<Memo> {
+        if let Some(memo) = memo
+            .as_mut()
+            .filter(|_| self.follows(Rule::NoNullsInNewRuns))
+        {
+            memo.fields.retain(|_, value| !is_no_value(value));
+        }
         let keeps_empty = !self.follows(Rule::EmptyMaps);
         memo.filter(|memo| keeps_empty || !memo.fields.is_empty())
     }

@@ -25,6 +25,7 @@ mod nexus_endpoint;
 mod nexus_operation;
 mod nexus_run;
 mod outbox;
+mod payload_bytes;
 mod posting;
 mod quarantine;
 mod queue;

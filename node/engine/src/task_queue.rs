@@ -99,6 +99,7 @@ pub(crate) fn push(set: &mut WriteSet<'_>, list: TaskList<'_>, task: NewTask<'_>
     );
     set.effects.push(Effect::TaskQueued {
         queue: list.queue.clone(),
+        version: list.version.cloned(),
     });
     sequence
 }
@@ -158,6 +159,7 @@ pub fn claim(
     }
     set.effects.push(Effect::TaskQueued {
         queue: reservation.queue.clone(),
+        version,
     });
     Ok(None)
 }

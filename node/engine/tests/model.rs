@@ -16,6 +16,7 @@ mod damage;
 mod deployments;
 mod details;
 mod each_step;
+mod emptied;
 mod kinds;
 mod mutations;
 mod nexus;

@@ -185,7 +185,7 @@ impl Script {
 
     fn print_effect(&mut self, effect: Effect) {
         match effect {
-            Effect::TaskQueued { queue } => {
+            Effect::TaskQueued { queue, .. } => {
                 self.say(format!("queued {} {}", kind_text(queue.kind), queue.name));
             }
             Effect::TaskAssigned { reservation, task } => {

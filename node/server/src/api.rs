@@ -295,12 +295,20 @@ impl Api {
     }
 
     /// Returns the workers that polled a queue recently.
-    pub(crate) fn pollers(&self, queue: &QueueKey) -> Vec<PollerInfo> {
+    pub(crate) fn pollers(
+        &self,
+        queue: &QueueKey,
+        is_shown: impl Fn(&SeenPoller) -> bool,
+    ) -> Vec<PollerInfo> {
         let pollers = self
             .shard
             .as_leader(|leader| leader.matching.pollers(queue));
         let pollers = pollers.unwrap_or_default();
-        pollers.into_iter().map(poller_info).collect()
+        pollers
+            .into_iter()
+            .filter(is_shown)
+            .map(poller_info)
+            .collect()
     }
 
     /// Returns the rates of a queue. Only the leader knows them.

@@ -258,3 +258,55 @@ async fn counts_and_pages_stop_at_their_limits_and_paging_reaches_all() -> Resul
     }
     Ok(())
 }
+
+#[tokio::test]
+#[expect(deprecated, reason = "autoscalers ask for the enhanced mode")]
+async fn the_enhanced_description_has_the_selected_versions() {
+    use steadfast_proto::temporal::enums::v1::{DescribeTaskQueueMode, TaskQueueType};
+    use steadfast_proto::temporal::taskqueue::v1::TaskQueueVersionSelection;
+    let cluster = Cluster::start(1).await.unwrap();
+    schedule(&cluster, "w", &vec!["work".to_owned(); 3], 0)
+        .await
+        .unwrap();
+    let client = Client::new(&[&cluster.addresses(1).grpc]);
+    let backlogs = async |build_ids: &[&str], unversioned| {
+        let request = wire::DescribeTaskQueueRequest {
+            namespace: "default".to_owned(),
+            task_queue: queue("work", TaskQueueKind::Normal),
+            api_mode: DescribeTaskQueueMode::Enhanced.into(),
+            report_stats: true,
+            versions: Some(TaskQueueVersionSelection {
+                build_ids: build_ids.iter().map(|id| (*id).to_owned()).collect(),
+                unversioned,
+                all_active: false,
+            }),
+            ..Default::default()
+        };
+        let described = client
+            .service()
+            .await
+            .unwrap()
+            .describe_task_queue(request)
+            .await?;
+        let entries = described
+            .into_inner()
+            .versions_info
+            .into_iter()
+            .map(|(name, info)| {
+                let stats = info.types_info[&TaskQueueType::Activity.into()]
+                    .stats
+                    .unwrap();
+                format!("{name}={}", stats.approximate_backlog_count)
+            });
+        Ok::<_, tonic::Status>(entries.collect::<Vec<_>>())
+    };
+    assert_eq!(backlogs(&[], false).await.unwrap(), ["=3"]);
+    assert_eq!(backlogs(&["7"], false).await.unwrap(), ["7=0"]);
+    assert_eq!(
+        backlogs(&["shop:7"], true).await.unwrap(),
+        ["=3", "shop:7=0"]
+    );
+    backlogs(&["7"; 100], false).await.unwrap();
+    let refused = backlogs(&["7"; 101], false).await.unwrap_err();
+    assert_eq!(refused.code(), Code::InvalidArgument);
+}

@@ -5,7 +5,7 @@ use crate::callback::{self, Callbacks};
 use crate::owner::Owner;
 use crate::proto::Proto;
 use crate::reply::{Fault, Refusal, Stop};
-use crate::tables::{Record, keys};
+use crate::tables::{CallHash, Record, keys};
 use prost::Message;
 use steadfast_proto::temporal::common::v1::{Callback, Link};
 
@@ -24,6 +24,15 @@ impl ActivityExecution<'_, '_> {
             run: &self.run.run,
             totals: activity.added.callbacks.get_or_insert_default(),
         });
+        let key = keys::activity_key(&self.run.run, ONLY_ACTIVITY);
+        self.set.put(key, Record::Activity(activity));
+        Ok(())
+    }
+
+    /// Remembers a start that has attached to the activity.
+    pub(crate) fn remember_call(&mut self, call: CallHash) -> Result<(), Fault> {
+        let mut activity = self.activity()?;
+        call.add_to(&mut activity.added.calls);
         let key = keys::activity_key(&self.run.run, ONLY_ACTIVITY);
         self.set.put(key, Record::Activity(activity));
         Ok(())

@@ -3,6 +3,7 @@
 use super::{Report, count, for_each, pending, update};
 use crate::reply::Fault;
 use crate::tables::{Activity, Record, Run, Tables, WorkflowTaskKind, WorkflowTaskPhase, keys};
+use std::collections::BTreeMap;
 use steadfast_proto::temporal::enums::v1::WorkflowExecutionStatus;
 
 pub(super) fn check(tables: &dyn Tables, run: &Run, report: &mut Report) -> Result<(), Fault> {
@@ -40,6 +41,21 @@ pub(super) fn check(tables: &dyn Tables, run: &Run, report: &mut Report) -> Resu
     for activity in activities.iter().filter(|_| running) {
         check_activity(tables, run, activity, report)?;
     }
+    let mut paused = BTreeMap::new();
+    for name in activities
+        .iter()
+        .filter_map(|activity| activity.paused_type())
+    {
+        *paused.entry(name).or_default() += 1;
+    }
+    // Older rules keep no count.
+    let counted = &run.added.paused_types;
+    report.require(counted.is_empty() || *counted == paused, || {
+        format!(
+            "{}: {counted:?} are counted as paused, not {paused:?}",
+            name()
+        )
+    });
     if running {
         pending::check(tables, &run.run, report)?;
         super::nexus::check_operations(tables, run, report)?;

@@ -371,7 +371,14 @@ pub(crate) fn note_cancel_request<'tables>(
 
 /// Applies the part of a reset that waited for the end of the running attempt. Returns whether there
 /// was a reset.
-fn finish_reset<'tables>(owner: &impl Owner<'tables>, activity: &mut Activity) -> bool {
+fn finish_reset<'tables>(owner: &mut impl Owner<'tables>, activity: &mut Activity) -> bool {
+    if std::mem::take(&mut activity.added.restores_options)
+        && let Some(original) = activity.added.original_options.take()
+    {
+        timeout::disarm_all(owner, activity);
+        options::set_options(activity, &original);
+        timeout::arm_schedule_to_close(owner, activity);
+    }
     if std::mem::take(&mut activity.added.drops_heartbeat) {
         forget_heartbeat(owner, activity);
     }

@@ -21,6 +21,9 @@ impl Execution<'_, '_> {
     /// As in Temporal, a batch ends after a workflow task's start, so that a reset can begin there.
     pub(super) fn write_batches(&mut self) {
         let events = std::mem::take(&mut self.batch);
+        for event in &events {
+            self.count_external_payloads(event);
+        }
         let ends = |event: &HistoryEvent| event.event_type() == EventType::WorkflowTaskStarted;
         let whole_max = match self.set.follows(Rule::StorableEvents) {
             true => BATCH_BYTES_MAX,

@@ -261,7 +261,16 @@ impl Execution<'_, '_> {
     /// Extends a back-off so that two runs of one workflow id start at least the configured interval
     /// apart.
     pub(crate) fn extend_backoff(&self, backoff: Span) -> Span {
-        let lifetime = self.set.now.since(self.run.times.started_at);
+        let times = self.run.times;
+        // A run that was woken before its time does not pass the rest of its delay on.
+        let has_waited =
+            times.execution_at <= self.set.now && self.set.follows(Rule::LifeBeginsAfterBackoff);
+        let begun_at = if has_waited {
+            times.execution_at
+        } else {
+            times.started_at
+        };
+        let lifetime = self.set.now.since(begun_at);
         let least = self.limits.workflow_id_reuse_interval;
         backoff.max(Span((least.0 - lifetime.0).max(0)))
     }

@@ -5,7 +5,7 @@ use super::Execution;
 use crate::proto::{Proto, keyword_list_payload};
 use crate::reply::Fault;
 use crate::rules::Rule;
-use crate::tables::{Activity, Record, Records, keys, wrong_record};
+use crate::tables::{Record, Records, keys, wrong_record};
 use std::collections::BTreeMap;
 
 pub(super) const BUILD_IDS: &str = "BuildIds";
@@ -15,6 +15,7 @@ pub(super) const UNVERSIONED: &str = "unversioned";
 const BUILDS_MAX: usize = 20;
 
 const PAUSE_INFO: &str = "TemporalPauseInfo";
+const PAUSED_TYPE: &str = "property:activityType=";
 pub(crate) const REPORTED_PROBLEMS: &str = "TemporalReportedProblems";
 /// From this number of consecutive failures or time-outs on, a run is reported as a problem.
 const PROBLEM_ATTEMPTS: i32 = 5;
@@ -94,8 +95,42 @@ impl Execution<'_, '_> {
         self.run.added.problem.clear();
     }
 
-    /// Updates the search attribute that lists the pause of the workflow and the types of paused activities.
-    pub(crate) fn note_paused_activities(&mut self) -> Result<(), Fault> {
+    /// Updates the search attribute that lists the pause of the workflow and the types of paused
+    /// activities. `changes` has the type of each activity whose pause has just begun (true) or ended.
+    pub(crate) fn note_pauses(&mut self, changes: Vec<(String, bool)>) -> Result<(), Fault> {
+        let types = match self.take_paused_types() {
+            Some(mut types) => {
+                for (name, is_paused) in changes {
+                    let count = types.entry(name).or_default();
+                    *count = count.saturating_add_signed(if is_paused { 1 } else { -1 });
+                }
+                types.retain(|_, count| *count > 0);
+                types
+            }
+            None => self.count_paused_types()?,
+        };
+        self.set_pause_info(&types);
+        match self.set.follows(Rule::PausesAreCounted) {
+            true => self.run.added.paused_types = types,
+            false => self.paused_types = Some(types),
+        }
+        Ok(())
+    }
+
+    /// Returns the counts from before this change; `None` if they are unknown.
+    fn take_paused_types(&mut self) -> Option<BTreeMap<String, u32>> {
+        if !self.set.follows(Rule::PausesAreCounted) {
+            return self.paused_types.take();
+        }
+        let types = std::mem::take(&mut self.run.added.paused_types);
+        let is_paused_type = |entry: &String| entry.starts_with(PAUSED_TYPE);
+        // Older rules paused activities and kept no count.
+        let is_unknown =
+            types.is_empty() && self.keyword_list(PAUSE_INFO).iter().any(is_paused_type);
+        (!is_unknown).then_some(types)
+    }
+
+    fn count_paused_types(&self) -> Result<BTreeMap<String, u32>, Fault> {
         let prefix = keys::activity_prefix(&self.run.run);
         let mut types = BTreeMap::new();
         for found in Records::under(&*self.set, &prefix) {
@@ -103,46 +138,20 @@ impl Execution<'_, '_> {
             let Record::Activity(activity) = &*record else {
                 return Err(wrong_record(&record));
             };
-            let activity_type = activity.scheduled.activity_type.as_ref();
-            if let (Some(activity_type), true) = (activity_type, activity.added.pause.is_some()) {
-                *types.entry(activity_type.name.clone()).or_default() += 1;
+            if let Some(name) = activity.paused_type() {
+                *types.entry(name).or_default() += 1;
             }
         }
-        self.set_pause_info(&types);
-        self.paused_types = Some(types);
-        Ok(())
+        Ok(types)
     }
 
-    /// Does the same after the end of a paused activity. One workflow task can cancel thousands, so
-    /// only the first end reads the other activities.
-    pub(crate) fn note_end_of_paused(&mut self, ended: &Activity) -> Result<(), Fault> {
-        let Some(mut types) = self.paused_types.take() else {
-            return self.note_paused_activities();
-        };
-        if let Some(activity_type) = &ended.scheduled.activity_type
-            && let Some(count) = types.get_mut(&activity_type.name)
-        {
-            *count -= 1;
-            if *count == 0 {
-                types.remove(&activity_type.name);
-            }
-        }
-        self.set_pause_info(&types);
-        self.paused_types = Some(types);
-        Ok(())
-    }
-
-    fn set_pause_info(&mut self, types: &BTreeMap<String, usize>) {
+    fn set_pause_info(&mut self, types: &BTreeMap<String, u32>) {
         let mut entries = Vec::new();
         if let Some(pause) = &self.run.added.pause {
             entries.push(format!("Workflow:{}", self.run.run.id));
             entries.extend((!pause.reason.is_empty()).then(|| format!("Reason:{}", pause.reason)));
         }
-        entries.extend(
-            types
-                .keys()
-                .map(|name| format!("property:activityType={name}")),
-        );
+        entries.extend(types.keys().map(|name| format!("{PAUSED_TYPE}{name}")));
         if entries.is_empty() {
             self.run.search_attributes.remove(PAUSE_INFO);
         } else {

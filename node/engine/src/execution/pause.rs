@@ -79,7 +79,7 @@ impl Execution<'_, '_> {
         // SDKs that do not know the event would fail each workflow task.
         event.worker_may_ignore = true;
         self.add_or_buffer(event)?;
-        self.note_paused_activities()
+        self.note_pauses(Vec::new())
     }
 
     /// Refuses a call that needs a workflow task of a paused run.

@@ -71,6 +71,7 @@ impl<'set, 'tables> Execution<'set, 'tables> {
             bytes += page.events.len();
             next = page.next;
             for event in decode_events(page.events)? {
+                execution.count_external_payloads(&event);
                 execution.replay(event, &mut pending)?;
                 if execution.set.is_full() {
                     return Err(reset_too_large());

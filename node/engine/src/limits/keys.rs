@@ -29,8 +29,6 @@ pub(super) enum Kind {
     Rate,
     /// A duration, which its user reads with `span_setting`.
     Duration,
-    /// The longest wait of a poll, which the shell enforces.
-    Wait,
     MutationBudget,
     ReuseInterval,
     BacklogAge,
@@ -137,8 +135,9 @@ keys! {
     Cluster Nexus "limit.endpointExternalURLMaxLength" => NexusKey::EndpointUrl;
     Cluster Nexus "limit.endpointDescriptionMaxSize" => NexusKey::EndpointDescription;
     Namespace Switch "nexusoperation.enableStandalone";
-    TaskQueue Wait "matching.longPollExpirationInterval";
-    Namespace Wait "history.longPollExpirationInterval";
+    Cluster Switch "component.nexusoperations.useSystemCallbackURL";
+    TaskQueue Duration "matching.longPollExpirationInterval";
+    Namespace Duration "history.longPollExpirationInterval";
     Cluster Rate "frontend.rps";
     Cluster Rate "frontend.globalRPS";
     Namespace Rate "frontend.namespaceRPS";
@@ -185,7 +184,7 @@ impl UsedKey {
             }
             Kind::Rate => value::check_rate(value)?,
             Kind::Deployment(key) => key.set(&mut limits.deployments, value)?,
-            Kind::Duration | Kind::Wait => value::span(value).map(drop)?,
+            Kind::Duration => value::span(value).map(drop)?,
             Kind::MutationBudget => limits.mutation_steps = value::mutation_steps(value)?,
             Kind::ReuseInterval => limits.plain.workflow_id_reuse_interval = value::span(value)?,
             Kind::BacklogAge => limits.plain.backlog_negligible_age = value::span(value)?,

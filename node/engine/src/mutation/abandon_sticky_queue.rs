@@ -26,6 +26,7 @@ impl Handler for AbandonStickyQueue<'_> {
                 // Makes the leader look at this queue again.
                 set.effects.push(Effect::TaskQueued {
                     queue: queue.clone(),
+                    version: None,
                 });
                 break;
             }

@@ -11,7 +11,7 @@ use steadfast_planted::NEXT_ENGINE_VERSION;
 
 /// The engine version of this program. The first leader of a new cluster raises the cluster to this
 /// version, or to the highest version that all members support.
-pub const ENGINE_VERSION: u32 = 3;
+pub const ENGINE_VERSION: u32 = 4;
 /// The oldest engine version that this program supports: that of the first release. It never
 /// changes.
 pub const OLDEST_ENGINE_VERSION: u32 = 1;

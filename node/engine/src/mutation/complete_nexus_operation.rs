@@ -3,11 +3,12 @@
 use super::handler::{Handler, Source};
 use super::target;
 use crate::id::{QueueKey, RunRef};
-use crate::nexus::{caller, operation, stored};
+use crate::nexus::call::find_by_token;
+use crate::nexus::{caller, operation};
 use crate::outgoing::{CallbackToken, Completion};
 use crate::reply::{Fault, Refusal, Reply, Stop};
 use crate::rules::Rule;
-use crate::tables::{KEY_BYTES_MAX, NexusOperation, Tables, WriteSet};
+use crate::tables::{Tables, WriteSet};
 use crate::{quarantine, read};
 
 pub(super) struct CompleteNexusOperation<'a> {
@@ -15,29 +16,12 @@ pub(super) struct CompleteNexusOperation<'a> {
     pub(super) completion: &'a Completion,
 }
 
-impl CompleteNexusOperation<'_> {
-    /// Returns the operation and its run. The request id decides, because a reset keeps it.
-    fn find(&self, tables: &dyn Tables) -> Result<Option<(RunRef, NexusOperation)>, Fault> {
-        let token = self.token;
-        // The token comes from outside.
-        if token.run.id.len() > KEY_BYTES_MAX {
-            return Ok(None);
-        }
-        let Some(run) = caller::open_run(tables, &token.run)? else {
-            return Ok(None);
-        };
-        let found = stored::get(tables, &run, token.scheduled_event_id)?;
-        let found = found.filter(|found| found.request_id == token.request_id);
-        Ok(found.map(|found| (run, found)))
-    }
-}
-
 impl Handler for CompleteNexusOperation<'_> {
     const SOURCE: Source = Source::Call;
 
     fn apply(&self, set: &mut WriteSet<'_>) -> Result<Reply, Stop> {
         set.require(Rule::Nexus, "A Nexus operation")?;
-        let Some((run, found)) = self.find(set)? else {
+        let Some((run, found)) = find_by_token(set, self.token)? else {
             return Err(Refusal::NotFound("operation not found".to_owned()).into());
         };
         if quarantine::contains(set, &run)? {
@@ -51,7 +35,7 @@ impl Handler for CompleteNexusOperation<'_> {
     }
 
     fn run(&self, tables: &dyn Tables) -> Result<Option<RunRef>, Fault> {
-        Ok(self.find(tables)?.map(|(run, _)| run))
+        Ok(find_by_token(tables, self.token)?.map(|(run, _)| run))
     }
 
     fn queues(&self, tables: &dyn Tables) -> Result<Vec<QueueKey>, Fault> {

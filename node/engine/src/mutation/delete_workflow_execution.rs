@@ -8,13 +8,15 @@ use crate::effect::Effect;
 use crate::execution::Execution;
 use crate::id::RunRef;
 use crate::mutation::ExecutionTarget;
+use crate::pending;
 use crate::quarantine;
 use crate::reply::{Fault, Reply, Stop};
+use crate::rules::Rule;
 use crate::tables::{DueKind, Run, Tables, WriteSet, keys, run_prefix};
 use crate::visibility;
 
 /// Limits the records that one slice deletes, so that a mutation stays small.
-const SLICE_RECORDS: usize = 500;
+pub(crate) const SLICE_RECORDS: usize = 500;
 
 pub(super) struct DeleteWorkflowExecution<'a>(pub(super) &'a ExecutionTarget);
 
@@ -61,6 +63,14 @@ pub(crate) fn delete_first_slice(set: &mut WriteSet<'_>, run: &RunRef) -> Result
 pub(super) fn fire_retention(set: &mut WriteSet<'_>, run: &RunRef) -> Result<bool, Fault> {
     match set.run(run)? {
         Some(open) if open.close.is_none() => Ok(false),
+        // A deletion that has waited for callbacks comes before the retention, and ends it.
+        Some(closed)
+            if closed.added.callbacks.is_some_and(|it| it.delays_deletion)
+                && !closed.closes_children
+                && set.follows(Rule::DeletionLeavesNothing) =>
+        {
+            delete_first_slice(set, run)
+        }
         Some(_) => delete_run(set, run),
         None => delete_slice(set, run),
     }
@@ -133,7 +143,14 @@ pub(super) fn delete_slice(set: &mut WriteSet<'_>, run: &RunRef) -> Result<bool,
         slice.extend(set.keys(&from, &to, most + 1 - slice.len(), false)?);
     }
     let more = slice.len() > most;
-    for key in slice.into_iter().take(most) {
+    let (first, end) = pending::key_range(run);
+    for (done, key) in slice.into_iter().take(most).enumerate() {
+        if (&first..&end).contains(&&key) && set.follows(Rule::DeletionLeavesNothing) {
+            if done > 0 && set.must_pause() {
+                return Ok(true);
+            }
+            pending::withdraw(set, run, &key)?;
+        }
         set.delete(key);
     }
     Ok(more)

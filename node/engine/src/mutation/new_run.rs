@@ -200,7 +200,8 @@ impl NewRun {
             let fields = &given.indexed_fields;
             let indexed_fields = search_attribute::normalise_for_new_run(set, namespace, fields)
                 .map_err(|error| Refusal::InvalidArgument(error.to_string()))?;
-            started.search_attributes = Some(SearchAttributes { indexed_fields });
+            let is_kept = !indexed_fields.is_empty() || !set.follows(Rule::NoNullsInNewRuns);
+            started.search_attributes = is_kept.then_some(SearchAttributes { indexed_fields });
         }
         let mut backoff = request.start_delay;
         if !started.cron_schedule.is_empty() {

@@ -4,13 +4,14 @@ use super::handler::{Handler, Source};
 use super::{ActivityOperation, ActivitySelection, SelectedActivities, target};
 use crate::activity_execution::ActivityExecution;
 use crate::execution::activity::operate::{self, Reset, Unpause};
-use crate::execution::activity::options::OptionPath;
+use crate::execution::activity::options::{OptionPath, current_options};
 use crate::execution::{Execution, activity};
 use crate::id::{ExecutionKind, QueueKey};
 use crate::owner::Owner;
 use crate::read::activity::{resolve_activity, status_name};
 use crate::read::namespace;
 use crate::reply::{Fault, Refusal, Reply, Stop};
+use crate::rules::Rule;
 use crate::tables::{
     Activity, ActivityState, PauseFields, Record, Records, Tables, WriteSet, keys, wrong_record,
 };
@@ -42,28 +43,8 @@ impl Handler for OperateActivities<'_> {
                 execution,
                 activities,
             } => {
-                let mut execution = Execution::find(set, execution)?;
-                execution.check_open()?;
-                let selected = select(&execution, activities)?;
-                execution.leave_no_trace();
-                let (mut reply, mask) = (Reply::Done, mask_of(self.operation));
-                for scheduled_event_id in selected {
-                    let Some(activity) = activity::load(&execution, scheduled_event_id)? else {
-                        continue;
-                    };
-                    let run_timeout = execution.run.times.run_timeout;
-                    reply = operate(
-                        &mut execution,
-                        activity,
-                        self.operation,
-                        &mask,
-                        run_timeout,
-                        None,
-                    )?;
-                }
-                execution.note_paused_activities()?;
-                execution.finish()?;
-                Ok(reply)
+                let execution = Execution::find(set, execution)?;
+                apply_to_workflow(execution, activities, self.operation)
             }
         }
     }
@@ -97,6 +78,41 @@ fn mask_of(operation: &ActivityOperation) -> Vec<OptionPath> {
     OptionPath::parse_mask(paths)
 }
 
+fn apply_to_workflow(
+    mut execution: Execution<'_, '_>,
+    activities: &SelectedActivities,
+    operation: &ActivityOperation,
+) -> Result<Reply, Stop> {
+    execution.check_open()?;
+    let selected = select(&execution, activities)?;
+    execution.leave_no_trace();
+    let (mut reply, mask, mut pauses) = (Reply::Done, mask_of(operation), Vec::new());
+    for scheduled_event_id in selected {
+        let Some(activity) = activity::load(&execution, scheduled_event_id)? else {
+            continue;
+        };
+        pauses.extend(activity.paused_type().map(|name| (name, false)));
+        let run_timeout = execution.run.times.run_timeout;
+        reply = operate(
+            &mut execution,
+            activity,
+            operation,
+            &mask,
+            run_timeout,
+            None,
+        )?;
+        let changed = activity::load(&execution, scheduled_event_id)?;
+        pauses.extend(
+            changed
+                .and_then(|it| it.paused_type())
+                .map(|name| (name, true)),
+        );
+    }
+    execution.note_pauses(pauses)?;
+    execution.finish()?;
+    Ok(reply)
+}
+
 fn apply_to_standalone(
     mut execution: ActivityExecution<'_, '_>,
     operation: &ActivityOperation,
@@ -115,8 +131,8 @@ fn apply_to_standalone(
         };
         return Err(Refusal::FailedPrecondition(text).into());
     }
-    let activity = execution.activity()?;
-    let first_attempt_at = change_start_delay(&mut execution, &activity, operation);
+    let mut activity = execution.activity()?;
+    let first_attempt_at = change_start_delay(&mut execution, &mut activity, operation);
     let mut reply = operate(
         &mut execution,
         activity,
@@ -137,25 +153,43 @@ fn apply_to_standalone(
 /// time of that attempt.
 fn change_start_delay(
     execution: &mut ActivityExecution<'_, '_>,
-    activity: &Activity,
+    activity: &mut Activity,
     operation: &ActivityOperation,
 ) -> Option<Timestamp> {
-    let ActivityOperation::UpdateOptions { options, paths, .. } = operation else {
-        return None;
-    };
     let waits = activity.claim == 0
         && matches!(
             activity.state,
             ActivityState::Backoff { .. } | ActivityState::Paused
         );
-    let is_named = paths
-        .iter()
-        .any(|path| OptionPath::parse(path) == Some(OptionPath::StartDelay));
-    if !waits || !is_named {
-        return None;
-    }
+    let can_restore = execution.set.follows(Rule::OperatedStandaloneActivities);
+    let is_named = |path: &String| OptionPath::parse(path) == Some(OptionPath::StartDelay);
     let run = &mut execution.run;
-    run.start_delay = Span::from_proto(options.start_delay.as_ref());
+    let delay = match operation {
+        _ if !waits => return None,
+        ActivityOperation::UpdateOptions {
+            restore_original: true,
+            ..
+        }
+        | ActivityOperation::Reset {
+            restore_original_options: true,
+            ..
+        } if can_restore => Some(activity.added.original_options.as_ref()?.start_delay?),
+        ActivityOperation::UpdateOptions { options, paths, .. } if paths.iter().any(is_named) => {
+            if can_restore {
+                let current = current_options(activity);
+                let original = activity.added.original_options.get_or_insert(current);
+                original
+                    .start_delay
+                    .get_or_insert(run.start_delay.to_proto());
+            }
+            options.start_delay
+        }
+        ActivityOperation::UpdateOptions { .. }
+        | ActivityOperation::Reset { .. }
+        | ActivityOperation::Pause { .. }
+        | ActivityOperation::Unpause { .. } => return None,
+    };
+    run.start_delay = Span::from_proto(delay.as_ref());
     run.execution_at = run.scheduled_at.after(run.start_delay);
     Some(run.execution_at)
 }
@@ -238,6 +272,7 @@ fn operate<'tables>(
                 keep_paused: *keep_paused,
                 reset_heartbeat: *reset_heartbeat,
                 restore_original_options: *restore_original_options,
+                first_attempt_at,
                 wait: draw_wait(owner.set_mut(), *jitter),
             };
             operate::reset(owner, activity, options)?;
@@ -248,7 +283,7 @@ fn operate<'tables>(
             restore_original,
         } => {
             let options = if *restore_original {
-                operate::restore_options(owner, activity)?
+                operate::restore_options(owner, activity, first_attempt_at)?
             } else {
                 let change = operate::Change {
                     given: options,

@@ -28,10 +28,14 @@ impl Handler for RespondActivityTaskFailed<'_> {
             .failure
             .as_ref()
             .map(|failure| failure.failure_info.as_ref());
-        if !matches!(
-            info,
-            None | Some(Some(FailureInfo::ApplicationFailureInfo(_)))
-        ) {
+        let takes_any =
+            matches!(target, ActivityTarget::Id { .. }) && set.follows(Rule::AnyFailureById);
+        if !takes_any
+            && !matches!(
+                info,
+                None | Some(Some(FailureInfo::ApplicationFailureInfo(_)))
+            )
+        {
             let text = "Failure must have ApplicationFailureInfo.";
             return Err(Refusal::InvalidArgument(text.to_owned()).into());
         }

@@ -5,11 +5,11 @@ use super::id_policy::require_registered;
 use crate::activity_execution::{ActivityExecution, Opening};
 use crate::execution::find_namespace;
 use crate::id::{QueueKey, TaskKind};
-use crate::read::activity::newest_activity_run;
+use crate::read::activity::{attempts, newest_activity_run};
 use crate::read::namespace;
 use crate::reply::{Fault, Refusal, Reply, Stop};
 use crate::rules::Rule;
-use crate::tables::{ActivityRun, Tables, WriteSet};
+use crate::tables::{ActivityRun, CallHash, Tables, WriteSet};
 use steadfast_proto::temporal::enums::v1::{
     ActivityExecutionStatus, ActivityIdConflictPolicy as Conflict, ActivityIdReusePolicy as Reuse,
 };
@@ -26,14 +26,18 @@ impl Handler for StartActivityExecution<'_> {
         require_registered(&namespace)?;
         let opening = Opening::new(set, &namespace, request)?;
         let newest = newest_activity_run(&*set, namespace.number, &request.activity_id)?;
-        if let Some(run) = newest
-            && uses_existing(&run, request)?
-        {
-            attach(set, &run, request)?;
-            return Ok(Reply::ActivityStarted {
+        if let Some(run) = newest {
+            let existing = Reply::ActivityStarted {
                 run_id: run.run_id.clone(),
                 started: false,
-            });
+            };
+            if hash_of(request).is_in(&attempts(&*set, &run)?.added.calls) {
+                return Ok(existing);
+            }
+            if uses_existing(&run, request)? {
+                attach(set, &run, request)?;
+                return Ok(existing);
+            }
         }
         let run_id = opening.open(set)?;
         let started = true;
@@ -51,6 +55,10 @@ impl Handler for StartActivityExecution<'_> {
     }
 }
 
+fn hash_of(request: &StartActivityExecutionRequest) -> CallHash {
+    CallHash::of(&["start", &request.request_id])
+}
+
 /// Attaches the callbacks and links of a start to the running activity, if the start asks for that.
 fn attach(
     set: &mut WriteSet<'_>,
@@ -66,6 +74,9 @@ fn attach(
         let has_new_callbacks = options.attach_completion_callbacks
             && execution.attach_callbacks(&request.request_id, &request.completion_callbacks)?;
         let has_new_links = options.attach_links && execution.attach_links(&request.links)?;
+        if !request.request_id.is_empty() && execution.set.follows(Rule::AttachedActivityStarts) {
+            execution.remember_call(hash_of(request))?;
+        }
         if has_new_callbacks || has_new_links {
             execution.finish()?;
         }

@@ -1,13 +1,15 @@
 //! UpdateWorkflowExecutionOptions: changes the versioning override and the priority of an open run.
 
 use super::handler::{Handler, Source};
+use crate::deployment::VersionId;
 use crate::event::{Attributes, NewEvent};
 use crate::execution::Execution;
 use crate::mutation::ExecutionTarget;
 use crate::priority;
 use crate::proto::Proto;
 use crate::reply::{Fault, Refusal, Reply, Stop};
-use crate::routing::accept_override;
+use crate::routing::{accept_override, pin_without_version};
+use crate::rules::Rule;
 use crate::tables::{Run, WriteSet};
 use prost_types::FieldMask;
 use steadfast_proto::temporal::common::v1::Priority;
@@ -37,8 +39,11 @@ impl Handler for UpdateWorkflowExecutionOptions<'_> {
             execution.finish()?;
         }
         // The answer has the override in the caller's form, which may be the only one that it reads.
-        if mask.is_some_and(|mask| mask.paths.iter().any(|path| path == "versioning_override")) {
-            after.versioning_override = given.and_then(|given| given.versioning_override.clone());
+        let mut own_form = given.and_then(|given| given.versioning_override.clone());
+        if mask.is_some_and(|mask| mask.paths.iter().any(|path| path == "versioning_override"))
+            && own_form.as_mut().and_then(pin_without_version).is_none()
+        {
+            after.versioning_override = own_form;
         }
         Ok(Reply::WorkflowOptions(Box::new(after)))
     }
@@ -53,7 +58,15 @@ pub(super) fn update(
 ) -> Result<WorkflowExecutionOptions, Stop> {
     let before = options(&execution.run);
     let mut after = before.clone();
-    let given = given.cloned().unwrap_or_default();
+    let mut given = given.cloned().unwrap_or_default();
+    if let Some(pinned) = given
+        .versioning_override
+        .as_mut()
+        .and_then(pin_without_version)
+        && execution.set.follows(Rule::PinWithoutVersion)
+    {
+        pinned.version = execution.run.behavior().pin().map(VersionId::to_proto);
+    }
     // Of a repeated path only the last counts, which overwrites the others.
     let mut distinct = Vec::new();
     for path in mask.iter().flat_map(|mask| &mask.paths) {

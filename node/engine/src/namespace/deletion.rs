@@ -5,12 +5,14 @@
 
 use crate::activity_execution::ActivityExecution;
 use crate::batch;
+use crate::callback;
 use crate::execution::{Execution, HISTORY_SERVICE};
 use crate::id::{ExecutionKind, NamespaceNumber, RunRef};
 use crate::mutation::delete_workflow_execution::delete_first_slice;
 use crate::read;
 use crate::reply::Fault;
-use crate::tables::{DueKind, Record, WriteSet, keys, wrong_record};
+use crate::rules::Rule;
+use crate::tables::{DueKind, Record, Records, Tables, WriteSet, keys, wrong_record};
 use crate::time::{Span, Timestamp};
 use steadfast_proto::temporal::enums::v1::NamespaceState;
 
@@ -99,14 +101,19 @@ fn delete_executions(set: &mut WriteSet<'_>, namespace: NamespaceNumber) -> Resu
     Ok(deleted)
 }
 
-/// Deletes an execution. Returns false if it must wait, because its children do not know yet that it
-/// has closed.
+/// Ends and deletes an execution. Returns false if it could only wait: its children do not know yet
+/// that it has closed, or a callback has had no attempt.
 fn delete_execution(set: &mut WriteSet<'_>, run: &RunRef) -> Result<bool, Fault> {
     match run.kind {
         ExecutionKind::Workflow => {
             let execution = Execution::load(set, run)?;
-            if let Some(execution) = execution.filter(Execution::is_open) {
+            let open = execution.filter(Execution::is_open);
+            let was_open = open.is_some();
+            if let Some(execution) = open {
                 execution.terminate_for_deletion(REASON)?;
+            }
+            if waits_for_callbacks(set, run)? {
+                return Ok(was_open);
             }
             let closed = set.run(run)?;
             if closed.is_some_and(|run| run.closes_children && run.quarantined.is_empty()) {
@@ -119,9 +126,13 @@ fn delete_execution(set: &mut WriteSet<'_>, run: &RunRef) -> Result<bool, Fault>
             let Some(mut execution) = ActivityExecution::load(set, run)? else {
                 return Ok(false);
             };
-            if execution.is_open() {
+            let was_open = execution.is_open();
+            if was_open {
                 execution.terminate(REASON, HISTORY_SERVICE)?;
                 execution.finish()?;
+            }
+            if waits_for_callbacks(set, run)? {
+                return Ok(was_open);
             }
             if let Some(execution) = ActivityExecution::load(set, run)? {
                 execution.delete()?;
@@ -140,6 +151,11 @@ fn delete_execution(set: &mut WriteSet<'_>, run: &RunRef) -> Result<bool, Fault>
             Ok(true)
         }
     }
+}
+
+/// A caller in another namespace learns of the end only by a callback.
+fn waits_for_callbacks(set: &mut WriteSet<'_>, run: &RunRef) -> Result<bool, Fault> {
+    Ok(set.follows(Rule::DeletionLeavesNothing) && callback::deletion::delay(set, run)?)
 }
 
 fn has_executions(set: &WriteSet<'_>, namespace: NamespaceNumber) -> Result<bool, Fault> {
@@ -165,7 +181,14 @@ fn delete_queues(set: &mut WriteSet<'_>, namespace: NamespaceNumber) -> Result<b
         keys::deployments_prefix(namespace),
         keys::namespace_pinned_runs_prefix(namespace),
     ] {
-        for (key, _) in set.scan_prefix(&prefix, set.slice(ENTRIES_MAX), false)? {
+        let most = set.slice(ENTRIES_MAX);
+        let found = if set.follows(Rule::ReadsArePaid) {
+            set.keys(&prefix, &keys::prefix_end(&prefix), most, false)?
+        } else {
+            let records = set.scan_prefix(&prefix, most, false)?;
+            records.into_iter().map(|(key, _)| key).collect()
+        };
+        for key in found {
             set.delete(key);
             deleted = true;
         }
@@ -176,9 +199,16 @@ fn delete_queues(set: &mut WriteSet<'_>, namespace: NamespaceNumber) -> Result<b
 /// Returns whether the outbox may have messages from this namespace. Their delivery needs the
 /// namespace's name.
 fn sends_messages(set: &WriteSet<'_>, namespace: NamespaceNumber) -> Result<bool, Fault> {
-    let messages = set.scan_prefix(&keys::outbox_prefix(), MESSAGES_MAX, false)?;
-    let sends = messages.iter().any(|(_, record)| {
-        matches!(&**record, Record::Message(message) if message.source.namespace == namespace)
-    });
-    Ok(sends || messages.len() == MESSAGES_MAX)
+    let is_own = |record: &Record| matches!(record, Record::Message(message) if message.source.namespace == namespace);
+    if !set.follows(Rule::ReadsArePaid) {
+        let messages = set.scan_prefix(&keys::outbox_prefix(), MESSAGES_MAX, false)?;
+        let sends = messages.iter().any(|(_, record)| is_own(record));
+        return Ok(sends || messages.len() == MESSAGES_MAX);
+    }
+    for found in Records::under(set, &keys::outbox_prefix()) {
+        if is_own(&found?.1) || set.must_pause() {
+            return Ok(true);
+        }
+    }
+    Ok(false)
 }

@@ -10,7 +10,9 @@ use crate::outgoing::{
 };
 use crate::read::namespace;
 use crate::reply::{Fault, Refusal, Stop};
-use crate::tables::{NexusCallState, NexusOperation, Tables, WriteSet};
+use crate::tables::{
+    KEY_BYTES_MAX, NexusCallState, NexusEndpoint, NexusOperation, Tables, WriteSet,
+};
 use crate::time::{Span, Timestamp};
 use steadfast_proto::temporal::common::v1::Payload;
 use steadfast_proto::temporal::enums::v1::NamespaceState;
@@ -88,6 +90,23 @@ pub(crate) fn retry_due(set: &mut WriteSet<'_>, call: &CallRef, attempt: i32) ->
     }
 }
 
+/// Returns the operation of a token, and its run. The request id decides, because a reset keeps it.
+pub(crate) fn find_by_token(
+    tables: &dyn Tables,
+    token: &CallbackToken,
+) -> Result<Option<(RunRef, NexusOperation)>, Fault> {
+    // The token comes from outside.
+    if token.run.id.len() > KEY_BYTES_MAX {
+        return Ok(None);
+    }
+    let Some(run) = caller::open_run(tables, &token.run)? else {
+        return Ok(None);
+    };
+    let found = stored::get(tables, &run, token.scheduled_event_id)?;
+    let found = found.filter(|found| found.request_id == token.request_id);
+    Ok(found.map(|found| (run, found)))
+}
+
 /// Returns the operation of a call, the call's state and its finished attempts.
 fn find(
     tables: &dyn Tables,
@@ -148,14 +167,20 @@ fn apply_outcome(
     }
 }
 
-/// Returns the endpoint's name and target as they are now. An endpoint that was deleted and created
-/// again is found by its name.
+/// Returns the endpoint of an operation. One that was deleted and created again is found by its name.
+pub(crate) fn find_endpoint(
+    tables: &dyn Tables,
+    operation: &NexusOperation,
+) -> Result<Option<NexusEndpoint>, Fault> {
+    match endpoint::by_id(tables, &operation.endpoint_id)? {
+        None => endpoint::by_name(tables, &operation.endpoint),
+        found @ Some(_) => Ok(found),
+    }
+}
+
+/// Returns the endpoint's name and target as they are now.
 fn find_target(tables: &dyn Tables, operation: &NexusOperation) -> Result<(String, Target), Fault> {
-    let found = match endpoint::by_id(tables, &operation.endpoint_id)? {
-        None => endpoint::by_name(tables, &operation.endpoint)?,
-        found @ Some(_) => found,
-    };
-    let Some(found) = found else {
+    let Some(found) = find_endpoint(tables, operation)? else {
         return Ok((operation.endpoint.clone(), Target::Missing));
     };
     let target = match (found.target(), found.namespace) {

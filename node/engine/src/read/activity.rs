@@ -134,8 +134,8 @@ pub fn execution_info(run: &ActivityRun, activity: &Activity) -> ActivityExecuti
     let scheduled = &activity.scheduled;
     let set = |at: Timestamp| (at != Timestamp(0)).then(|| at.to_proto());
     let is_open = run.closed_at.is_none();
-    let retries_at = match activity.state {
-        ActivityState::Backoff { until } if is_open && activity.attempt > 1 => Some(until),
+    let begins_at = match activity.state {
+        ActivityState::Backoff { until } if is_open => Some(until),
         ActivityState::Backoff { .. }
         | ActivityState::Queued { .. }
         | ActivityState::Started { .. }
@@ -178,10 +178,11 @@ pub fn execution_info(run: &ActivityRun, activity: &Activity) -> ActivityExecuti
             .map(|failure| failure.0.clone()),
         last_worker_identity: worker.clone(),
         last_deployment_version: activity.added.last_version.as_ref().map(|it| it.to_proto()),
-        current_retry_interval: retries_at
+        current_retry_interval: begins_at
+            .filter(|_| activity.attempt > 1)
             .map(|until| until.since(activity.last_attempt_completed_at).to_proto()),
         last_attempt_complete_time: set(activity.last_attempt_completed_at),
-        next_attempt_schedule_time: retries_at.map(Timestamp::to_proto),
+        next_attempt_schedule_time: begins_at.map(Timestamp::to_proto),
         priority: scheduled.priority.clone(),
         state_transition_count: run.state_transitions,
         search_attributes: Some(search_attributes(run)),

@@ -1,9 +1,10 @@
-//! Finds out whether a callback that meets no operation has ended that operation itself.
+//! Reads what the leader must know about a callback that completes an operation of this cluster.
 
 use super::{history, nexus_execution, target};
 use crate::causes;
 use crate::event::Attributes;
-use crate::id::ExecutionKind;
+use crate::id::{ExecutionKind, NamespaceNumber};
+use crate::nexus::call;
 use crate::outgoing::CallbackToken;
 use crate::reply::Fault;
 use crate::tables::{KEY_BYTES_MAX, NexusOutcome, Record, Run, Tables, keys, wrong_record};
@@ -16,6 +17,20 @@ const PAGE_BATCHES: usize = 16;
 
 /// The request id of an operation, and the message of its failure.
 type End<'a> = (&'a str, Option<&'a str>);
+
+/// Returns whether an operation waits whose endpoint does not lead to this namespace. Then work in
+/// that namespace is not the operation's handler.
+pub fn belongs_to_another(
+    tables: &dyn Tables,
+    token: &CallbackToken,
+    handler: NamespaceNumber,
+) -> Result<bool, Fault> {
+    let Some((_, operation)) = call::find_by_token(tables, token)? else {
+        return Ok(false);
+    };
+    let endpoint = call::find_endpoint(tables, &operation)?;
+    Ok(endpoint.is_none_or(|endpoint| endpoint.namespace != Some(handler)))
+}
 
 /// Returns whether the operation has got its handler's outcome at `since` or later: a result, or the
 /// failure with this message. A time-out, a failed start or the end of the caller does not count.

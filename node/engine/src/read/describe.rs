@@ -61,6 +61,8 @@ pub fn workflow_execution(
     info.most_recent_worker_version_stamp = version_stamp(run);
     info.history_length = run.next_event_id - 1;
     info.history_size_bytes = run.history_bytes;
+    info.external_payload_count = run.added.external_payload_count;
+    info.external_payload_size_bytes = run.added.external_payload_bytes;
     info.state_transition_count = run.state_transitions;
     info.parent_namespace_id = parent_namespace_id;
     info.first_run_id.clone_from(&run.first_execution_run_id);

@@ -1,17 +1,18 @@
 //! The durable backlog of a task queue.
 
 use super::StoredRun;
+use crate::deployment::VersionId;
 use crate::id::QueueKey;
 use crate::priority::KEY_DEFAULT;
 use crate::reply::Fault;
 use crate::tables::keys::{
     list_range, list_task_key, prefix_end, queue_config_key, queue_configs_prefix,
-    queue_of_config_key, queue_of_key, queue_prefix,
+    queue_of_config_key, queue_of_key, queue_prefix, queue_versions_key,
 };
 use crate::tables::{Record, Tables, wrong_record};
 use crate::task_queue::{PRIORITY_KEYS, TaskList, first_number, parts_of_number};
 use crate::time::Timestamp;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use steadfast_proto::temporal::taskqueue::v1::TaskQueueConfig;
 
 /// Size and age of a queue's backlog.
@@ -157,6 +158,15 @@ pub fn config(tables: &dyn Tables, queue: &QueueKey) -> Result<Option<TaskQueueC
         Some(Record::QueueConfig(config)) => Ok(Some(config.0.clone())),
         Some(other) => Err(wrong_record(other)),
         None => Ok(None),
+    }
+}
+
+/// Returns the versions whose workers have polled a queue.
+pub fn versions(tables: &dyn Tables, queue: &QueueKey) -> Result<BTreeSet<VersionId>, Fault> {
+    match tables.get(&queue_versions_key(queue))?.as_deref() {
+        Some(Record::QueueVersions(versions)) => Ok(versions.clone()),
+        Some(other) => Err(wrong_record(other)),
+        None => Ok(BTreeSet::new()),
     }
 }
 

@@ -37,6 +37,7 @@ pub(crate) fn inherit(
         return Ok(());
     }
     match heir {
+        Heir::Child if has_own_pin(started) && set.follows(Rule::OwnPinOfChild) => Ok(()),
         Heir::Child => inherit_on_queue(set, source, None, started),
         Heir::ContinuedRun(initial) => inherit_on_queue(set, source, Some(initial), started),
         Heir::Retry | Heir::CronRun => {
@@ -44,6 +45,14 @@ pub(crate) fn inherit(
             Ok(())
         }
     }
+}
+
+fn has_own_pin(started: &Started) -> bool {
+    let chosen = started
+        .versioning_override
+        .as_ref()
+        .map(VersionOverride::read);
+    matches!(chosen, Some(Ok(VersionOverride::Pinned(_))))
 }
 
 /// Handles a run that can have another queue. `initial` is `None` for a child.

@@ -102,6 +102,14 @@ impl VersionOverride {
     }
 }
 
+/// Returns a pin that names no version. An operator can so keep a workflow on its present version.
+pub fn pin_without_version(given: &mut VersioningOverride) -> Option<&mut PinnedOverride> {
+    match &mut given.r#override {
+        Some(Override::Pinned(pinned)) if pinned.version.is_none() => Some(pinned),
+        Some(Override::Pinned(_) | Override::AutoUpgrade(_) | Override::OneTime(_)) | None => None,
+    }
+}
+
 /// Checks an override for a run of this queue, and converts it to the form that is stored.
 pub(crate) fn accept_override(
     set: &WriteSet<'_>,

@@ -93,6 +93,16 @@ impl Activity {
         let name = named.map_or("", |queue| &queue.name);
         QueueKey::new(namespace, TaskKind::Activity, name)
     }
+
+    /// Returns the name of the activity's type, if a pause is requested or in force.
+    pub(crate) fn paused_type(&self) -> Option<String> {
+        let paused = self
+            .added
+            .pause
+            .as_ref()
+            .and(self.scheduled.activity_type.as_ref());
+        paused.map(|activity_type| activity_type.name.clone())
+    }
 }
 
 /// Fields of an activity that came after the first release. Tags must never be reused.
@@ -125,6 +135,9 @@ pub struct ActivityFields {
     /// The newest calls for a standalone activity; see [`CallHash`](super::CallHash).
     #[prost(fixed64, repeated, tag = "8")]
     pub calls: Vec<u64>,
+    /// The next attempt of a standalone activity has the original options.
+    #[prost(bool, tag = "9")]
+    pub restores_options: bool,
     /// The version whose list holds the activity while it is queued.
     #[prost(message, optional, tag = "25")]
     pub queued_for: Option<VersionId>,

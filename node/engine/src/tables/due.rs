@@ -88,6 +88,29 @@ pub enum DueKind {
     RouteActivities { from: Key },
 }
 
+impl DueKind {
+    /// Returns the scheduled event id of the activity to which the item belongs.
+    pub(crate) fn activity(&self) -> Option<i64> {
+        let (Self::ActivityScheduleToStart {
+            scheduled_event_id, ..
+        }
+        | Self::ActivityScheduleToClose { scheduled_event_id }
+        | Self::ActivityStartToClose {
+            scheduled_event_id, ..
+        }
+        | Self::ActivityHeartbeat {
+            scheduled_event_id, ..
+        }
+        | Self::ActivityRetry {
+            scheduled_event_id, ..
+        }) = self
+        else {
+            return None;
+        };
+        Some(*scheduled_event_id)
+    }
+}
+
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Due {
     pub run: RunRef,

@@ -60,9 +60,13 @@ impl CallHash {
         ))
     }
 
+    pub(crate) fn is_in(self, calls: &[u64]) -> bool {
+        calls.contains(&self.0)
+    }
+
     /// Adds the call to the remembered ones. Returns false if it is among them.
     pub(crate) fn add_to(self, calls: &mut Vec<u64>) -> bool {
-        if calls.contains(&self.0) {
+        if self.is_in(calls) {
             return false;
         }
         if calls.len() >= Self::KEPT_MAX {

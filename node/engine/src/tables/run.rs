@@ -170,6 +170,15 @@ pub struct RunFields {
     /// Category and cause of the last of the failed workflow tasks that has an event.
     #[prost(string, repeated, tag = "11")]
     pub problem: Vec<String>,
+    /// The number of paused activities of each type.
+    #[prost(btree_map = "string, uint32", tag = "13")]
+    pub paused_types: BTreeMap<String, u32>,
+    /// The payloads of the history that workers keep in external storage.
+    #[prost(int64, tag = "14")]
+    pub external_payload_count: i64,
+    /// The sum of their sizes.
+    #[prost(int64, tag = "15")]
+    pub external_payload_bytes: i64,
     #[prost(uint64, tag = "40")]
     pub pending_nexus_operations: u64,
     /// `None` if no worker of the run has named a deployment, and the run has inherited no version.

@@ -11,11 +11,17 @@ use crate::rules::Rule;
 use crate::schema::Schema;
 use crate::time::Timestamp;
 use crate::transition::Transition;
-use std::collections::BTreeMap;
+use std::cell::RefCell;
+use std::collections::{BTreeMap, VecDeque};
 use std::sync::{Arc, LazyLock};
 
 /// Records to write (`Some`) and to delete (`None`), by key.
 pub type Changes = BTreeMap<Key, Option<Arc<Record>>>;
+
+/// The storage caches no record of this many bytes, so each read decodes it again.
+const LARGE_BYTES: u64 = 4 * 1024;
+/// Limits the large runs that a mutation keeps after it has read them.
+const LARGE_RUNS_MAX: usize = 8;
 
 /// What a mutation does with a run whose history exceeds a limit.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -33,6 +39,8 @@ pub(crate) enum OverLimit {
 pub struct WriteSet<'tables> {
     tables: &'tables dyn Tables,
     changes: Changes,
+    /// The large runs that were read last. Neighbours in a queue often belong to one run.
+    large_runs: RefCell<VecDeque<(Key, Arc<Record>)>>,
     /// Effects that the shell must carry out, in order.
     pub effects: Vec<Effect>,
     /// Rows of the transition tables that the mutation used, with the states that objects left.
@@ -103,6 +111,7 @@ impl<'tables> WriteSet<'tables> {
         let mut set = Self {
             tables,
             changes,
+            large_runs: RefCell::default(),
             effects,
             transitions: Vec::new(),
             reservations,
@@ -212,8 +221,26 @@ impl<'tables> WriteSet<'tables> {
         self.check_capacity()?;
         match self.changes.get(key) {
             Some(change) => Ok(change.clone()),
+            None if self.follows(Rule::ReadsArePaid) => self.get_paid(key),
             None => self.tables.get(key),
         }
+    }
+
+    fn get_paid(&self, key: &[u8]) -> Result<Option<Arc<Record>>, Fault> {
+        let mut kept = self.large_runs.borrow_mut();
+        if let Some((_, run)) = kept.iter().find(|(known, _)| known == key) {
+            return Ok(Some(Arc::clone(run)));
+        }
+        let Some(record) = self.tables.get(key)? else {
+            return Ok(None);
+        };
+        let bytes = record.payload_bytes();
+        self.budget.spend_read(bytes);
+        if bytes >= LARGE_BYTES && matches!(*record, Record::Run(_)) {
+            kept.truncate(LARGE_RUNS_MAX - 1);
+            kept.push_front((Key::copy_from_slice(key), Arc::clone(&record)));
+        }
+        Ok(Some(record))
     }
 
     pub fn put(&mut self, key: Key, record: Record) {

@@ -169,11 +169,23 @@ impl Walk {
         if !self.chance(15) {
             return None;
         }
+        // The newest rules refuse only this operation as not implemented.
+        let system = [
+            "__temporal_system",
+            "temporal.api.workflowservice.v1.WorkflowService",
+            "SignalWithStartWorkflowExecution",
+        ];
+        let names = if self.chance(2) {
+            system
+        } else {
+            [ENDPOINT, "orders", "ship"]
+        };
+        let [endpoint, service, operation] = names.map(str::to_owned);
         let mut timeout = || seconds(self.number(8)).filter(|_| self.chance(30));
         let schedule = ScheduleNexusOperationCommandAttributes {
-            endpoint: ENDPOINT.to_owned(),
-            service: "orders".to_owned(),
-            operation: "ship".to_owned(),
+            endpoint,
+            service,
+            operation,
             input: Some(json("1")),
             nexus_header: [("Team".to_owned(), "a".to_owned())].into(),
             schedule_to_close_timeout: timeout(),

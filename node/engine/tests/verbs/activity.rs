@@ -7,7 +7,7 @@ use steadfast_engine::mutation::{ActivityTarget, Mutation};
 use steadfast_engine::proto::Proto;
 use steadfast_proto::temporal::failure::v1::failure::FailureInfo;
 use steadfast_proto::temporal::failure::v1::{
-    ApplicationFailureInfo, CanceledFailureInfo, Failure,
+    ApplicationFailureInfo, CanceledFailureInfo, Failure, ServerFailureInfo, TimeoutFailureInfo,
 };
 use steadfast_proto::temporal::workflowservice::v1 as wire;
 
@@ -58,6 +58,13 @@ pub(super) fn fail(script: &mut Script, args: &Args) {
 pub(super) fn failure(args: &Args) -> Failure {
     let info = if args.has("canceled") {
         FailureInfo::CanceledFailureInfo(CanceledFailureInfo::default())
+    } else if args.has("of_server") {
+        FailureInfo::ServerFailureInfo(ServerFailureInfo::default())
+    } else if let Some(number) = args.get("timeout_type") {
+        FailureInfo::TimeoutFailureInfo(TimeoutFailureInfo {
+            timeout_type: number.parse().unwrap(),
+            last_heartbeat_details: None,
+        })
     } else {
         FailureInfo::ApplicationFailureInfo(ApplicationFailureInfo {
             r#type: args.get_or("type", "Boom"),

@@ -125,6 +125,7 @@ fn a_claim_that_meets_65_stale_entries_asks_for_another() {
     poll.queue.kind = steadfast_engine::id::TaskKind::Activity;
     let again = vec![Effect::TaskQueued {
         queue: poll.queue.clone(),
+        version: None,
     }];
     assert_eq!(
         world.apply(Mutation::ClaimTask(poll), Vec::new()),
@@ -145,6 +146,7 @@ fn a_sticky_queue_with_101_tasks_is_abandoned_twice() {
     let queue = workflow_queue("sticky");
     let again = Effect::TaskQueued {
         queue: queue.clone(),
+        version: None,
     };
     assert!(
         world
@@ -256,7 +258,7 @@ fn a_task_with_9001_timers_fails_and_names_the_limit() {
 }
 
 #[test]
-fn a_run_with_large_heartbeats_has_a_small_description_and_is_deleted_without_reading_them() {
+fn a_run_with_large_heartbeats_has_a_small_description_and_is_deleted_a_budget_at_a_time() {
     let mut world = World::without_checks();
     world.start();
     world.decide("q", (0..70).map(activity).collect());
@@ -282,8 +284,18 @@ fn a_run_with_large_heartbeats_has_a_small_description_and_is_deleted_without_re
         );
     }
     let deleted = world.call(Mutation::DeleteWorkflowExecution(target("main")));
-    // Reading them would spend the budget, and leave records for a later slice.
-    assert_eq!(deleted, Ok(Reply::Deleting { more: false }));
+    // Only the record of an activity tells where its due items are.
+    assert_eq!(deleted, Ok(Reply::Deleting { more: true }));
+    let mut most_read = world.cost.read_bytes;
+    while world.next_due().is_some() {
+        assert!(
+            world.next_due().unwrap().1 <= world.now,
+            "a time-out is left"
+        );
+        world.fire();
+        most_read = most_read.max(world.cost.read_bytes);
+    }
+    assert!(most_read < 30_000_000, "{most_read}");
     let prefix = steadfast_engine::tables::run_prefix(&run.run);
     assert!(!world.memory.0.keys().any(|key| key.starts_with(&prefix)));
 }

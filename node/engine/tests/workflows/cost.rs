@@ -85,6 +85,13 @@ impl Tables for Counted<'_> {
         }
         Ok(found)
     }
+
+    /// As on disk, no value is read.
+    fn keys(&self, from: &[u8], to: &[u8], limit: usize, reverse: bool) -> Result<Vec<Key>, Fault> {
+        let found = self.memory.keys(from, to, limit, reverse)?;
+        (0..=found.len()).for_each(|_| self.count(None));
+        Ok(found)
+    }
 }
 
 fn size(record: &Record) -> u64 {

@@ -325,3 +325,33 @@ fn the_engine_version_chooses_the_time_zone_data_of_cron_schedules() {
         }
     }
 }
+
+#[test]
+fn a_start_leaves_null_values_out() {
+    use crate::verbs::payload;
+    use steadfast_proto::temporal::common::v1 as common;
+    let started_with = |values: &[&str]| {
+        let (mut world, mut start) = (World::new(), crate::workflows::story::start_request());
+        let fields = values
+            .iter()
+            .map(|it| ((*it).to_owned(), payload(it)))
+            .collect();
+        start.memo = Some(common::Memo { fields });
+        let indexed_fields = [("BatcherUser".to_owned(), payload("null"))].into();
+        start.search_attributes = Some(common::SearchAttributes { indexed_fields });
+        world
+            .call(Mutation::StartWorkflowExecution(start.into()))
+            .unwrap();
+        let (events, _) = world.history(&world.newest("main").run);
+        let Some(steadfast_engine::event::Attributes::WorkflowExecutionStartedEventAttributes(
+            started,
+        )) = &events[0].attributes
+        else {
+            panic!("{events:?}");
+        };
+        assert_eq!(started.search_attributes, None);
+        started.memo.as_ref().map(|memo| memo.fields.len())
+    };
+    assert_eq!(started_with(&["[]", "null", "1"]), Some(2));
+    assert_eq!(started_with(&["[]"]), None);
+}

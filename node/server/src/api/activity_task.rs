@@ -15,6 +15,7 @@ use steadfast_engine::effect::AssignedTask;
 use steadfast_engine::id::{TaskKind, uuid_bytes};
 use steadfast_engine::mutation::{ActivityTarget, TaskToken};
 use steadfast_engine::routing::poller_version;
+use steadfast_engine::rules::Rule;
 use steadfast_engine::tables::Limits;
 use steadfast_engine::{Mutation, Reply};
 use steadfast_proto::temporal::failure::v1::{Failure, ServerFailureInfo, failure::FailureInfo};
@@ -226,11 +227,9 @@ async fn propose_failure(
             Some(FailureInfo::ApplicationFailureInfo(_))
         )
     };
-    if request
-        .failure
-        .as_ref()
-        .is_some_and(|failure| !application(failure))
-    {
+    let takes_any = matches!(target, ActivityTarget::Id { .. })
+        && api.require_rule(Rule::AnyFailureById).is_ok();
+    if !takes_any && request.failure.as_ref().is_some_and(|it| !application(it)) {
         return Err(invalid("Failure must have ApplicationFailureInfo."));
     }
     let limits = match &target {

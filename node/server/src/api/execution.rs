@@ -19,11 +19,12 @@ pub(crate) async fn start_workflow_execution(
     api: &Api,
     request: Request<wire::StartWorkflowExecutionRequest>,
 ) -> Result<wire::StartWorkflowExecutionResponse, Status> {
+    let caller = super::stack::caller_of(&request);
     let mut request = request.into_inner();
     api.namespace(&request.namespace, RequiredState::Registered)
         .await?;
     validate::start(&request, &api.limits_in(&request.namespace)?)?;
-    validate::workflow_callbacks(api, &mut request)?;
+    validate::workflow_callbacks(api, caller.as_deref(), &mut request)?;
     if request.request_id.is_empty() {
         request.request_id = api.uuid();
     }

@@ -9,7 +9,7 @@ use bytes::Bytes;
 use std::time::Duration;
 use steadfast_engine::id::NamespaceNumber;
 use steadfast_engine::mutation::ExecutionTarget;
-use steadfast_engine::read::history::{self, HistoryPage, PAGE_BATCHES_MAX};
+use steadfast_engine::read::history::{self, PAGE_BATCHES_MAX};
 use steadfast_engine::read::{StoredRun, resolve, run};
 use steadfast_proto::temporal::enums::v1::HistoryEventFilterType;
 use steadfast_proto::temporal::workflowservice::v1 as wire;
@@ -207,17 +207,21 @@ impl Reading<'_> {
         if consumed && self.waits && self.last() < from && self.run.close.is_none() {
             view = self.wait(view, Some(from - 1)).await?;
         }
-        let until = match &token {
-            // The last event that the first page saw, so that the pages of one read fit together.
-            Some(token) if !self.waits => self.end_of_read(token.until),
+        let mut until = match &token {
+            Some(token) if !self.waits => token.until.min(self.last()),
             Some(_) | None => self.last(),
         };
-        let page = if from > until {
-            HistoryPage::default()
-        } else {
+        let read = |until, batches_max| {
             history::forward(&view, &self.run, from, until, batches_max)
-                .map_err(|fault| convert_fault(&fault))?
+                .map_err(|fault| convert_fault(&fault))
         };
+        let mut page = read(until, batches_max)?;
+        // The last page also has the events that came after the first, as on Temporal. A worker
+        // cannot replay a history that ends before the start of its task.
+        if page.next.is_none() && until < self.last() {
+            until = self.last();
+            page = read(until, PAGE_BATCHES_MAX)?;
+        }
         let running = self.run.close.is_none();
         if let Some(next) = page.next {
             return Ok(response(page.events, self.page_token(next, until)));
@@ -232,19 +236,6 @@ impl Reading<'_> {
             page.events
         };
         Ok(response(events, Bytes::new()))
-    }
-
-    /// Returns the last event of a read whose first page ended with the event `until`. A worker
-    /// reads up to the start of its task. If the start was stored only after the first page, the
-    /// read also includes the task's scheduled and started events.
-    fn end_of_read(&self, until: i64) -> i64 {
-        let task = self.run.workflow_task.as_ref();
-        let start = task.map_or(0, |task| task.started_event_id);
-        if start == until.saturating_add(2) && start <= self.last() {
-            start
-        } else {
-            until.min(self.last())
-        }
     }
 
     fn tail(&self, view: &View) -> Result<Bytes, Status> {

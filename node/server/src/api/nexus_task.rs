@@ -36,7 +36,8 @@ pub(crate) async fn poll_nexus_task_queue(
         instance_key: request.worker_instance_key,
     };
     let admitted = asked.admit(api, &call, TaskKind::Nexus).await?;
-    let namespace = admitted.poll.queue.namespace;
+    let queue = admitted.poll.queue.clone();
+    let namespace = queue.namespace;
     for heartbeat in request.worker_heartbeat {
         // A full list must not keep the worker from its tasks.
         api.shard
@@ -49,10 +50,14 @@ pub(crate) async fn poll_nexus_task_queue(
     let Some(Some(request)) = api.shard.as_leader(|leader| leader.nexus_tasks.take(&id)) else {
         return Ok(Default::default());
     };
+    let more_wait = api
+        .shard
+        .as_leader(|leader| leader.matching.has_direct(&queue));
+    let decision = scaling::waited_long(begun.elapsed());
     Ok(wire::PollNexusTaskQueueResponse {
         task_token: token::direct(&DirectToken { namespace, id }),
         request: Some(request),
-        poller_scaling_decision: scaling::waited_long(begun.elapsed()),
+        poller_scaling_decision: decision.or((more_wait == Some(true)).then(|| scaling::delta(1))),
         ..Default::default()
     })
 }

@@ -39,7 +39,7 @@ pub(crate) fn waited_long(waited: Duration) -> Option<PollerScalingDecision> {
     (waited >= WAITED_LONG).then(|| delta(-1))
 }
 
-fn delta(poll_request_delta_suggestion: i32) -> PollerScalingDecision {
+pub(crate) fn delta(poll_request_delta_suggestion: i32) -> PollerScalingDecision {
     PollerScalingDecision {
         poll_request_delta_suggestion,
     }

@@ -1,18 +1,21 @@
 //! Describes and configures task queues.
 
+mod enhanced;
+
 use super::status::{convert_fault, convert_refusal, invalid};
 use super::{Api, RequiredState, validate};
 use crate::leader::matching::QueueRates;
 use crate::shard::{Class, View};
 use std::collections::BTreeMap;
-use steadfast_engine::deployment::{self, VersionId};
+use steadfast_engine::deployment::VersionId;
 use steadfast_engine::id::{QueueKey, TaskKind};
 use steadfast_engine::priority::KEY_DEFAULT;
 use steadfast_engine::read::{self, queue};
+use steadfast_engine::rules::Rule;
 use steadfast_engine::tables::Limits;
 use steadfast_engine::{Mutation, Reply, queue_config};
 use steadfast_proto::temporal::enums::v1::{
-    BuildIdTaskReachability, DescribeTaskQueueMode, RateLimitSource, TaskQueueKind, TaskQueueType,
+    DescribeTaskQueueMode, RateLimitSource, TaskQueueKind, TaskQueueType,
 };
 use steadfast_proto::temporal::taskqueue::v1 as taskqueue;
 use steadfast_proto::temporal::workflowservice::v1 as wire;
@@ -39,7 +42,7 @@ pub(crate) async fn describe_task_queue(
         name: name.to_owned(),
     };
     if request.api_mode == i32::from(DescribeTaskQueueMode::Enhanced) {
-        return enhanced(api, &view, &request, key);
+        return enhanced::describe(api, &view, &request, key);
     }
     let sticky = request.task_queue.as_ref().is_some_and(is_sticky);
     let Some(kind) = kind(request.task_queue_type) else {
@@ -69,7 +72,7 @@ pub(crate) async fn describe_task_queue(
             ..Default::default()
         });
     Ok(wire::DescribeTaskQueueResponse {
-        pollers: api.pollers(&key(kind)),
+        pollers: api.pollers(&key(kind), |_| true),
         stats_by_priority_key: if request.report_stats {
             by_priority
         } else {
@@ -84,61 +87,6 @@ pub(crate) async fn describe_task_queue(
         stats: request.report_stats.then_some(stats),
         versioning_info,
         task_queue_status: status,
-        ..Default::default()
-    })
-}
-
-/// Answers by type of queue. There is one version, the unnamed one.
-#[expect(deprecated, reason = "clients ask for it")]
-fn enhanced(
-    api: &Api,
-    view: &View,
-    request: &wire::DescribeTaskQueueRequest,
-    key: impl Fn(TaskKind) -> QueueKey,
-) -> Result<wire::DescribeTaskQueueResponse, Status> {
-    let mut types_info = BTreeMap::new();
-    // No types mean all types: the command line sends none.
-    let all = [
-        TaskQueueType::Workflow.into(),
-        TaskQueueType::Activity.into(),
-    ];
-    let wanted = match request.task_queue_types.is_empty() {
-        true => &all[..],
-        false => &request.task_queue_types,
-    };
-    for wanted in wanted {
-        // A repeated type must not scan its backlog again.
-        let Some(kind) = kind(*wanted).filter(|_| !types_info.contains_key(wanted)) else {
-            continue;
-        };
-        let key = key(kind);
-        let info = taskqueue::TaskQueueTypeInfo {
-            pollers: if request.report_pollers {
-                api.pollers(&key)
-            } else {
-                Vec::new()
-            },
-            stats: if request.report_stats {
-                let by_priority = stats_by_priority(api, view, &key)?;
-                Some(total(&by_priority, api.queue_rates(&key)))
-            } else {
-                None
-            },
-        };
-        types_info.insert(*wanted, info);
-    }
-    // Workers without a version get the tasks of all workflows.
-    let reachability = if request.report_task_reachability {
-        BuildIdTaskReachability::Reachable
-    } else {
-        BuildIdTaskReachability::Unspecified
-    };
-    let version = taskqueue::TaskQueueVersionInfo {
-        types_info,
-        task_reachability: reachability.into(),
-    };
-    Ok(wire::DescribeTaskQueueResponse {
-        versions_info: BTreeMap::from([(String::new(), version)]),
         ..Default::default()
     })
 }
@@ -265,7 +213,7 @@ pub(super) fn version_stats(
     api: &Api,
     view: &View,
     queue: &QueueKey,
-    version: &VersionId,
+    version: Option<&VersionId>,
 ) -> Result<
     (
         taskqueue::TaskQueueStats,
@@ -273,15 +221,15 @@ pub(super) fn version_stats(
     ),
     Status,
 > {
-    let routing = deployment::queue_routing(view, queue).map_err(|fault| convert_fault(&fault))?;
-    // The leader measures the rates of the whole queue.
-    let is_current = routing.current.as_ref() == Some(version);
-    let rates = if is_current {
-        api.queue_rates(queue)
-    } else {
-        QueueRates::default()
+    let list = queue.list(version);
+    let tasks = api
+        .shard
+        .as_leader(|leader| leader.matching.list_rates(list));
+    let rates = QueueRates {
+        tasks: tasks.unwrap_or_default(),
+        ..api.queue_rates(queue)
     };
-    let backlogs = queue::list_backlog_by_priority(view, queue.list(Some(version)), BACKLOG_MAX);
+    let backlogs = queue::list_backlog_by_priority(view, list, BACKLOG_MAX);
     let by_priority = stats_of(api, backlogs.map_err(|fault| convert_fault(&fault))?);
     Ok((total(&by_priority, rates), by_priority))
 }
@@ -316,10 +264,11 @@ pub(crate) async fn update_task_queue_config(
     let request = request.into_inner();
     api.namespace(&request.namespace, RequiredState::Open)
         .await?;
-    let has_type = matches!(
-        request.task_queue_type(),
-        TaskQueueType::Workflow | TaskQueueType::Activity
-    );
+    let has_type = match request.task_queue_type() {
+        TaskQueueType::Workflow | TaskQueueType::Activity => true,
+        TaskQueueType::Nexus => api.require_rule(Rule::Nexus).is_ok(),
+        TaskQueueType::Unspecified => false,
+    };
     let has_name = validate::task_queue_name(&request.task_queue, &api.limits()?).is_ok()
         && !request.task_queue.is_empty();
     if !has_type || !has_name {

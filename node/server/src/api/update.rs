@@ -32,12 +32,13 @@ pub(crate) async fn update_workflow_execution(
     api: &Api,
     request: Request<wire::UpdateWorkflowExecutionRequest>,
 ) -> Result<wire::UpdateWorkflowExecutionResponse, Status> {
+    let caller = super::stack::caller_of(&request);
     let call = Call::of(&request);
     let mut request = request.into_inner();
     let namespace = api.namespace_number(&request.namespace).await?;
     let limits = api.limits_in(&request.namespace)?;
     let target = validate::update(&mut request, &limits, || api.uuid())?;
-    validate::update_callbacks(api, &mut request)?;
+    validate::update_callbacks(api, caller.as_deref(), &mut request)?;
     let asked = UpdateRequest::of(&request);
     let waiter = register(api, namespace, &target.workflow_id, &asked.update_id)?;
     let mutation = Mutation::UpdateWorkflowExecution(request.into());

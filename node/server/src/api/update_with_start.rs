@@ -4,6 +4,7 @@ use super::call::Call;
 use super::status::{Operation, invalid, multi_operation, namespace_not_found};
 use super::update::{self, ABORTED_BY_CLOSING, UpdateRequest};
 use super::{Api, validate};
+use crate::access::Caller;
 use crate::leader::updates::WaitOutcome;
 use crate::shard::Class;
 use steadfast_engine::effect::UpdateEnd;
@@ -26,6 +27,7 @@ pub(crate) async fn execute_multi_operation(
     request: Request<wire::ExecuteMultiOperationRequest>,
 ) -> Result<wire::ExecuteMultiOperationResponse, Status> {
     let call = Call::of(&request);
+    let caller = super::stack::caller_of(&request);
     let request = request.into_inner();
     let namespace = api.namespace_number(&request.namespace).await?;
     let mut operations = request
@@ -40,7 +42,13 @@ pub(crate) async fn execute_multi_operation(
     else {
         return Err(invalid("Operations have to be exactly [Start, Update]."));
     };
-    check(api, &request.namespace, &mut start, &mut update)?;
+    check(
+        api,
+        caller.as_deref(),
+        &request.namespace,
+        &mut start,
+        &mut update,
+    )?;
     if start.request_id.is_empty() {
         start.request_id = api.uuid();
     }
@@ -63,12 +71,13 @@ pub(crate) async fn execute_multi_operation(
 /// Checks both operations, and returns each failure.
 fn check(
     api: &Api,
+    caller: Option<&Caller>,
     namespace: &str,
     start: &mut wire::StartWorkflowExecutionRequest,
     update: &mut wire::UpdateWorkflowExecutionRequest,
 ) -> Result<(), Status> {
-    let started = check_start(api, namespace, start);
-    let mut updated = check_update(api, namespace, update);
+    let started = check_start(api, caller, namespace, start);
+    let mut updated = check_update(api, caller, namespace, update);
     let updated_id = update
         .workflow_execution
         .as_ref()
@@ -88,6 +97,7 @@ fn check(
 
 fn check_start(
     api: &Api,
+    caller: Option<&Caller>,
     namespace: &str,
     start: &mut wire::StartWorkflowExecutionRequest,
 ) -> Result<(), Status> {
@@ -96,7 +106,7 @@ fn check_start(
     }
     same_namespace(namespace, &start.namespace)?;
     validate::start(start, &api.limits_in(namespace)?)?;
-    validate::workflow_callbacks(api, start)?;
+    validate::workflow_callbacks(api, caller, start)?;
     if !start.cron_schedule.is_empty() {
         return Err(invalid("CronSchedule is not allowed."));
     }
@@ -111,6 +121,7 @@ fn check_start(
 
 fn check_update(
     api: &Api,
+    caller: Option<&Caller>,
     namespace: &str,
     update: &mut wire::UpdateWorkflowExecutionRequest,
 ) -> Result<(), Status> {
@@ -119,7 +130,7 @@ fn check_update(
     }
     namespace.clone_into(&mut update.namespace);
     validate::update(update, &api.limits_in(namespace)?, || api.uuid())?;
-    validate::update_callbacks(api, update)?;
+    validate::update_callbacks(api, caller, update)?;
     if !update.first_execution_run_id.is_empty() {
         return Err(invalid("FirstExecutionRunId is not allowed."));
     }

@@ -4,6 +4,8 @@ use super::status::invalid;
 use super::{Api, RequiredState, validate};
 use crate::shard::Class;
 use steadfast_engine::id::uuid_bytes;
+use steadfast_engine::routing::pin_without_version;
+use steadfast_engine::rules::Rule;
 use steadfast_engine::{Mutation, Reply};
 use steadfast_proto::temporal::workflowservice::v1 as wire;
 use tonic::{Request, Status};
@@ -32,7 +34,12 @@ pub(crate) async fn update_workflow_execution_options(
         let text = "The Time-Skipping feature is not enabled for namespace.";
         return Err(Status::unimplemented(text));
     }
-    validate::versioning_override(options.versioning_override.as_ref())?;
+    let mut given = options.versioning_override.clone();
+    // Only the engine knows the workflow's version.
+    let lacks_version = given.as_mut().and_then(pin_without_version).is_some();
+    if !lacks_version || api.require_rule(Rule::PinWithoutVersion).is_err() {
+        validate::versioning_override(given.as_ref())?;
+    }
     let mutation = Mutation::UpdateWorkflowExecutionOptions(request.into());
     match api.propose(Class::Fills, mutation).await? {
         Reply::WorkflowOptions(options) => Ok(wire::UpdateWorkflowExecutionOptionsResponse {

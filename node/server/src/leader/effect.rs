@@ -54,8 +54,8 @@ pub(super) fn release(
             (Effect::RoutingChanged(queue), Some((_, leader))) => {
                 leader.route_direct(&|| core.view(), &queue)
             }
-            (Effect::TaskQueued { queue }, Some((office, leader))) => {
-                leader.matching.task_queued(&queue);
+            (Effect::TaskQueued { queue, version }, Some((office, leader))) => {
+                leader.matching.task_queued(queue.list(version.as_ref()));
                 claim::request(office, &queue);
             }
             (Effect::WorkflowTaskEnded { run }, Some((_, leader))) => {

@@ -34,7 +34,7 @@ use std::time::Duration;
 use steadfast_engine::Timestamp;
 use steadfast_engine::deployment::VersionId;
 use steadfast_engine::effect::AssignedTask;
-use steadfast_engine::id::{PollId, QueueKey, Reservation, WorkerVersion};
+use steadfast_engine::id::{PollId, QueueKey, Reservation, TaskKind, WorkerVersion};
 use steadfast_engine::routing::poller_version;
 use steadfast_engine::task_queue::TaskList;
 use tokio::sync::oneshot;
@@ -42,6 +42,8 @@ use tokio::time::Instant;
 
 /// Limits the waiting polls of all queues: each one holds an open call with a task and two buffers.
 const POLLS_MAX: usize = 20_000;
+/// The limit for a poll whose queue has a task. It soon leaves, and idle polls must not keep it out.
+const POLLS_WITH_TASK_MAX: usize = POLLS_MAX + POLLS_OF_QUEUE_MAX + 1_000;
 /// Limits the waiting polls of one queue.
 const POLLS_OF_QUEUE_MAX: usize = 5_000;
 /// Above this number of queues, the pollers of idle queues are forgotten after [`rates::WINDOW`].
@@ -124,9 +126,29 @@ impl Matching {
         deadline: Instant,
         visit: Visit,
     ) -> Result<oneshot::Receiver<Found>, Unavailable> {
+        self.register_below(POLLS_MAX, poll, deadline, visit)
+    }
+
+    /// As [`Matching::register`], for a poll whose queue has a task.
+    pub(crate) fn register_for_task(
+        &self,
+        poll: &Poll,
+        deadline: Instant,
+        visit: Visit,
+    ) -> Result<oneshot::Receiver<Found>, Unavailable> {
+        self.register_below(POLLS_WITH_TASK_MAX, poll, deadline, visit)
+    }
+
+    fn register_below(
+        &self,
+        polls_max: usize,
+        poll: &Poll,
+        deadline: Instant,
+        visit: Visit,
+    ) -> Result<oneshot::Receiver<Found>, Unavailable> {
         let mut state = self.lock();
-        if state.waiting + state.held.len() >= POLLS_MAX {
-            return Err(Unavailable::Full(POLLS_MAX, "waiting polls"));
+        if state.waiting + state.held.len() >= polls_max {
+            return Err(Unavailable::Full(polls_max, "waiting polls"));
         }
         let limit = state.limits.get(&poll.queue).copied();
         // NaN and negative rates count as zero. They would leave a debt that no later rate pays off.
@@ -211,7 +233,8 @@ impl Matching {
         let mut state = self.lock();
         let (queue, waiter) = state.held.remove(&poll)?;
         if let Some(line) = state.lines.get_mut(&queue) {
-            line.rates.count(u32::from(was_never_queued(task)), 1);
+            let added = u32::from(was_never_queued(task));
+            line.rates.count(waiter.version.as_ref(), added, 1);
         }
         drop(state);
         Some(waiter.answer.send(Found::Task(task.clone())).map_err(drop))
@@ -267,6 +290,7 @@ impl Matching {
             .map(|(queue, _)| queue.clone())
             .collect();
         state.lines.retain(|queue, line| {
+            line.rates.forget_idle_versions();
             !line.waiting.is_empty()
                 || !line.direct.is_empty()
                 || !line.claims.is_empty()
@@ -316,6 +340,7 @@ impl Matching {
     /// Returns the queues whose limit allows further tasks, and that may have some.
     pub(crate) fn reopened(&self) -> Vec<QueueKey> {
         let mut state = self.lock();
+        state.release_nexus_tasks();
         let State {
             lines,
             backlogs,
@@ -326,9 +351,17 @@ impl Matching {
             let line = lines.get_mut(queue)?;
             let mut lists = backlogs.get(queue).into_iter().flat_map(BTreeMap::values);
             let has_key = line.may_claim() && lists.any(FairBacklog::is_reopened);
-            (has_key || line.is_reopened()).then(|| queue.clone())
+            let has_backlog = queue.kind != TaskKind::Nexus;
+            (has_backlog && (has_key || line.is_reopened())).then(|| queue.clone())
         });
         reopened.collect()
+    }
+
+    /// Returns the rates of one version's tasks.
+    pub(crate) fn list_rates(&self, list: TaskList<'_>) -> TaskRates {
+        let state = self.lock();
+        let line = state.lines.get(list.queue);
+        line.map_or_else(TaskRates::default, |line| line.rates.of(list.version))
     }
 
     pub(crate) fn rates(&self, queue: &QueueKey) -> QueueRates {

@@ -7,6 +7,8 @@ use crate::shard::{Poll, Shard, Unavailable, time_in_queue, token};
 use std::time::Duration;
 use steadfast_engine::effect::AssignedTask;
 use steadfast_engine::id::{PollId, QueueKey, TaskKind};
+use steadfast_engine::read::queue::list_backlog;
+use steadfast_engine::routing::poller_version;
 use tokio::sync::oneshot;
 use tokio::time::{Instant, sleep_until, timeout};
 
@@ -70,7 +72,12 @@ impl Shard {
         };
         let answer = core.with_office(|office| {
             let leader = Leader::of(office);
-            let answer = leader.matching.register(&poll, deadline, visit)?;
+            let answer = match leader.matching.register(&poll, deadline, visit) {
+                Err(_) if self.has_task(leader, &poll) => {
+                    leader.matching.register_for_task(&poll, deadline, visit)?
+                }
+                registered => registered?,
+            };
             match poll.queue.kind {
                 TaskKind::Workflow | TaskKind::Activity => claim::request(office, &poll.queue),
                 TaskKind::Nexus => leader.calls.polled(&poll.queue),
@@ -96,6 +103,12 @@ impl Shard {
         });
         core.count_poll(registered.queue.clone(), poll.sticky, waited);
         Ok(polled)
+    }
+
+    fn has_task(&self, leader: &Leader, poll: &Poll) -> bool {
+        let version = poller_version(&poll.worker);
+        let backlog = list_backlog(&self.view(), poll.queue.list(version.as_ref()), 1);
+        backlog.is_ok_and(|backlog| backlog.count > 0) || leader.matching.has_direct(&poll.queue)
     }
 }
 

@@ -11,8 +11,8 @@ use std::sync::atomic::Ordering;
 use std::time::Duration;
 use steadfast_engine::id::RunRef;
 use steadfast_engine::read::{namespace, schedule};
+use steadfast_engine::round::Round;
 use steadfast_engine::rules::Rule;
-use steadfast_engine::tables::DueKind;
 use steadfast_engine::tables::keys::{due_prefix, due_time, prefix_end};
 use steadfast_engine::{Fault, Key, Mutation, Record, Tables, Timestamp};
 use steadfast_planted::{Bug, planted};
@@ -21,8 +21,6 @@ use tokio::time::sleep;
 
 /// Limits the due items proposed at once, so that users' proposals can come between.
 const FIRED_MAX: usize = 256;
-/// Limits the schedules with backfills among them. Each can spend the whole budget of a mutation.
-const BACKFILLS_MAX: usize = 4;
 /// Limits the sleep of the loop.
 const SLEEP_MAX: Duration = Duration::from_secs(60);
 /// The pause after proposals of which none succeeded.
@@ -174,17 +172,14 @@ fn firings(core: &Core, items: Vec<Item>) -> Vec<Mutation> {
     let view = core.view();
     let saves_room = core.is_disk_low()
         && namespace::meta(&view).is_ok_and(|meta| meta.follows(Rule::SchedulesWaitForRoom));
-    let mut backfills = 0;
-    let firing = |(key, record): Item| match schedule::due_item(&record) {
-        Some(_) if saves_room => Some(Mutation::FireScheduleOnLowDisk(key)),
-        Some(due)
-            if due.kind == DueKind::Schedule
-                && schedule::has_backfills(&view, &due.run).unwrap_or(false) =>
-        {
-            backfills += 1;
-            (backfills <= BACKFILLS_MAX).then_some(Mutation::FireDue(key))
+    let mut round = Round::default();
+    let firing = |(key, record): Item| {
+        if saves_room && schedule::due_item(&record).is_some() {
+            return Some(Mutation::FireScheduleOnLowDisk(key));
         }
-        Some(_) | None => Some(Mutation::FireDue(key)),
+        let waits =
+            matches!(&*record, Record::Due(due) if matches!(round.takes(&view, due), Ok(false)));
+        (!waits).then_some(Mutation::FireDue(key))
     };
     items.into_iter().filter_map(firing).collect()
 }

@@ -58,7 +58,7 @@ impl Core {
                 Ok(self.view())
             }
             Ok(Err(_)) => Err(Unavailable::Stopping),
-            Err(_) => Err(Unavailable::NoLeader),
+            Err(_) => Err(Unavailable::Overloaded),
         }
     }
 }

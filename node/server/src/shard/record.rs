@@ -47,7 +47,7 @@ impl state::Record for StateRecord {
         let own = match &*self.0 {
             Record::HistoryBatch(batch) => 256 + batch.events.len(),
             Record::BufferedEvent(event) => 256 + event.event.len(),
-            Record::Run(_) => 2_048,
+            Record::Run(run) => 2_048 + run.payload_bytes(),
             Record::NexusRun(run) => 2_048 + run.payload_bytes(),
             Record::NexusInput(input) => 256 + input.data.len(),
             Record::ActivityRun(run) => {
@@ -64,12 +64,7 @@ impl state::Record for StateRecord {
             Record::NexusEndpoint(endpoint) => 512 + endpoint.spec.encoded_len(),
             Record::NexusOperation(operation) => 1_024 + operation.variable_bytes(),
             Record::Message(message) => 1_024 + message.payload_bytes(),
-            Record::Activity(activity) => {
-                let details = activity.heartbeat_details.as_ref();
-                1_024
-                    + activity.scheduled.encoded_len()
-                    + details.map_or(0, |details| details.encoded_len())
-            }
+            Record::Activity(activity) => 1_024 + activity.payload_bytes(),
             Record::Deployment(deployment) => 1_024 + 128 * deployment.build_ids.len(),
             Record::DeploymentVersion(version) => {
                 let metadata = version.metadata.as_ref().map_or(0, |it| it.encoded_len());

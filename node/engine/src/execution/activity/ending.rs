@@ -1,5 +1,6 @@
 //! Ends an attempt, either with the next attempt or with the end of the activity.
 
+use super::operate::is_operated_alone;
 use super::{clear_start, finish_reset, put, table, timeout};
 use crate::id::ExecutionKind;
 use crate::owner::{ActivityEnd, Owner};
@@ -12,7 +13,7 @@ use crate::time::{Span, Timestamp};
 use crate::transition::Transition;
 use prost::Message;
 use steadfast_proto::temporal::common::v1::Payloads;
-use steadfast_proto::temporal::enums::v1::RetryState;
+use steadfast_proto::temporal::enums::v1::{RetryState, TimeoutType};
 use steadfast_proto::temporal::failure::v1::failure::FailureInfo;
 use steadfast_proto::temporal::failure::v1::{ApplicationFailureInfo, Failure, ServerFailureInfo};
 
@@ -142,6 +143,8 @@ pub(super) fn retry<'tables>(
         is_paused && !is_standalone && owner.set().follows(Rule::OperatedActivityTimes);
     let wait = match next_attempt(&activity, failure, now) {
         Ok(wait) => wait,
+        // The failure belongs to the attempts that the operator has discarded.
+        Err(RetryState::NonRetryableFailure) if is_reset && is_operated_alone(owner) => Span::ZERO,
         // The limit of attempts does not end a paused activity.
         Err(RetryState::MaximumAttemptsReached) if is_paused => Span::ZERO,
         Err(RetryState::Timeout) if has_no_backoff => Span::ZERO,
@@ -184,7 +187,10 @@ pub(super) fn retry<'tables>(
 }
 
 /// Returns the number of the next attempt.
-fn number_of_next_attempt<'tables>(owner: &impl Owner<'tables>, activity: &mut Activity) -> i32 {
+fn number_of_next_attempt<'tables>(
+    owner: &mut impl Owner<'tables>,
+    activity: &mut Activity,
+) -> i32 {
     let was_reset = finish_reset(owner, activity);
     match owner.reference().kind {
         ExecutionKind::Activity if was_reset => 1,
@@ -226,6 +232,16 @@ fn next_attempt(
     } else {
         activity.scheduled_at.after(activity.schedule_to_close)
     };
+    // Only a call by id can report these two time-outs.
+    if let Some(FailureInfo::TimeoutFailureInfo(info)) =
+        failure.and_then(|it| it.failure_info.as_ref())
+        && matches!(
+            info.timeout_type(),
+            TimeoutType::ScheduleToStart | TimeoutType::ScheduleToClose
+        )
+    {
+        return Err(RetryState::Timeout);
+    }
     retry::next_backoff(policy, activity.attempt, failure, now, expires_at)
 }
 

@@ -60,7 +60,8 @@ impl<'tables> Owner<'tables> for Execution<'_, 'tables> {
         let attributes = write_end(self, activity, end)?;
         forget(self, activity);
         if activity.added.pause.is_some() {
-            self.note_end_of_paused(activity)?;
+            let ended = activity.paused_type().map(|name| (name, false));
+            self.note_pauses(Vec::from_iter(ended))?;
         }
         if is_cancel && !was_started {
             // The event is buffered, so that it follows the events of the other commands.

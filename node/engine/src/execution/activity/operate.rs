@@ -28,6 +28,8 @@ pub(crate) struct Reset {
     pub(crate) keep_paused: bool,
     pub(crate) reset_heartbeat: bool,
     pub(crate) restore_original_options: bool,
+    /// When the first attempt begins, if the start delay changes.
+    pub(crate) first_attempt_at: Option<Timestamp>,
     /// How long the next attempt waits.
     pub(crate) wait: Span,
 }
@@ -120,15 +122,19 @@ pub(crate) fn reset<'tables>(
     options: Reset,
 ) -> Result<(), Fault> {
     withdraw(owner, &mut activity);
-    if options.restore_original_options
+    let is_started = matches!(activity.state, ActivityState::Started { .. });
+    if options.restore_original_options && is_started && is_operated_alone(owner) {
+        activity.added.restores_options = true;
+    } else if options.restore_original_options
         && let Some(original) = activity.added.original_options.take()
     {
         set_options(&mut activity, &original);
+        move_first_attempt(&mut activity, options.first_attempt_at);
     }
     if !options.keep_paused {
         activity.added.pause = None;
     }
-    if matches!(activity.state, ActivityState::Started { .. }) {
+    if is_started {
         if owner.reference().kind == ExecutionKind::Workflow {
             activity.attempt = 1;
         }
@@ -159,6 +165,22 @@ fn keeps_times<'tables>(owner: &impl Owner<'tables>) -> bool {
         && owner.set().follows(Rule::OperatedActivityTimes)
 }
 
+/// Returns whether the rules of Temporal 1.32 for standalone activities hold.
+pub(super) fn is_operated_alone<'tables>(owner: &impl Owner<'tables>) -> bool {
+    owner.reference().kind == ExecutionKind::Activity
+        && owner.set().follows(Rule::OperatedStandaloneActivities)
+}
+
+/// Gives a withdrawn activity another start delay.
+fn move_first_attempt(activity: &mut Activity, to: Option<Timestamp>) {
+    if let Some(at) = to {
+        (activity.scheduled_at, activity.attempt_scheduled_at) = (at, at);
+        if activity.state != ActivityState::Paused {
+            activity.state = ActivityState::Backoff { until: at };
+        }
+    }
+}
+
 /// Removes the last failure if the activity of a workflow gets a new attempt now.
 fn forget_failure<'tables>(owner: &impl Owner<'tables>, activity: &mut Activity) {
     let keeps = activity.added.pause.is_some()
@@ -178,17 +200,17 @@ pub(crate) fn update_options<'tables>(
     mut activity: Box<Activity>,
     change: Change<'_>,
 ) -> Result<ActivityOptions, Stop> {
-    let options = change_options(&activity, change.given, change.paths, change.run_timeout)?;
+    let mut given = change.given.clone();
+    if change.paths.contains(&OptionPath::RetryPolicy) && is_operated_alone(owner) {
+        let defaults = owner.limits()?.activity_retry;
+        given.retry_policy = Some(defaults.fill(given.retry_policy.as_ref()));
+    }
+    let options = change_options(&activity, &given, change.paths, change.run_timeout)?;
     let original = current_options(&activity);
     withdraw(owner, &mut activity);
     activity.added.original_options.get_or_insert(original);
     set_options(&mut activity, &options);
-    if let Some(at) = change.first_attempt_at {
-        (activity.scheduled_at, activity.attempt_scheduled_at) = (at, at);
-        if activity.state != ActivityState::Paused {
-            activity.state = ActivityState::Backoff { until: at };
-        }
-    }
+    move_first_attempt(&mut activity, change.first_attempt_at);
     reschedule(owner, activity)?;
     Ok(options)
 }
@@ -197,11 +219,15 @@ pub(crate) fn update_options<'tables>(
 pub(crate) fn restore_options<'tables>(
     owner: &mut impl Owner<'tables>,
     mut activity: Box<Activity>,
+    first_attempt_at: Option<Timestamp>,
 ) -> Result<ActivityOptions, Fault> {
     withdraw(owner, &mut activity);
     let original = activity.added.original_options.take();
     let mut options = original.unwrap_or_else(|| current_options(&activity));
     set_options(&mut activity, &options);
+    if is_operated_alone(owner) {
+        move_first_attempt(&mut activity, first_attempt_at);
+    }
     reschedule(owner, activity)?;
     if let Some(queue) = &mut options.task_queue {
         queue.kind = 0;
@@ -223,19 +249,32 @@ fn reschedule<'tables>(
         ActivityState::Queued { .. } if keeps_times(owner) => activity.attempt_scheduled_at,
         ActivityState::Queued { .. } => now,
         // With new options, the attempt may be due in the past. Its time-outs begin now.
-        ActivityState::Backoff { until } => match &activity.scheduled.retry_policy {
-            Some(policy) if activity.last_attempt_completed_at != Timestamp(0) => {
-                let wait = retry::interval(policy, activity.attempt);
-                activity.last_attempt_completed_at.after(wait).max(now)
-            }
-            Some(_) | None => until.max(now),
-        },
+        ActivityState::Backoff { until } => retry_at(owner, &activity).unwrap_or(until).max(now),
         ActivityState::Started { .. } | ActivityState::Paused => {
+            // A reset has ended the back-off of a first attempt.
+            let backs_off = activity.state == ActivityState::Paused && activity.attempt > 1;
+            if let Some(at) = retry_at(owner, &activity).filter(|_| backs_off)
+                && is_operated_alone(owner)
+            {
+                activity.attempt_scheduled_at = at;
+            }
             store_with_due_times(owner, activity);
             return Ok(());
         }
     };
     schedule_attempt(owner, activity, begin)
+}
+
+/// Returns the end of an activity's back-off under its present options; `None` before its first end
+/// of an attempt.
+fn retry_at<'tables>(owner: &impl Owner<'tables>, activity: &Activity) -> Option<Timestamp> {
+    let policy = activity.scheduled.retry_policy.as_ref()?;
+    let ended_at = Some(activity.last_attempt_completed_at).filter(|at| *at != Timestamp(0))?;
+    let failure = activity.last_failure.as_deref();
+    let asked = failure
+        .filter(|_| is_operated_alone(owner))
+        .and_then(retry::next_retry_delay);
+    Some(ended_at.after(asked.unwrap_or_else(|| retry::interval(policy, activity.attempt))))
 }
 
 /// Schedules the next attempt of an activity. Only stores the activity if a worker runs it or if it

@@ -198,23 +198,10 @@ pub(crate) fn fire<'tables>(
     owner: &mut impl Owner<'tables>,
     kind: &DueKind,
 ) -> Result<bool, Fault> {
-    let (DueKind::ActivityScheduleToStart {
-        scheduled_event_id, ..
-    }
-    | DueKind::ActivityScheduleToClose { scheduled_event_id }
-    | DueKind::ActivityStartToClose {
-        scheduled_event_id, ..
-    }
-    | DueKind::ActivityHeartbeat {
-        scheduled_event_id, ..
-    }
-    | DueKind::ActivityRetry {
-        scheduled_event_id, ..
-    }) = kind
-    else {
+    let Some(scheduled_event_id) = kind.activity() else {
         return Ok(false);
     };
-    let Some(mut activity) = load(owner, *scheduled_event_id)? else {
+    let Some(mut activity) = load(owner, scheduled_event_id)? else {
         return Ok(false);
     };
     match (kind, activity.state) {
@@ -231,13 +218,7 @@ pub(crate) fn fire<'tables>(
             ending::time_out(owner, &mut activity, failure, RetryState::Timeout)?;
         }
         (DueKind::ActivityScheduleToClose { .. }, _) => {
-            let failure = if ends_standalone(owner) {
-                failure_of(TimeoutType::ScheduleToClose)
-            } else {
-                no_time_left()
-            };
-            let failure = ending::with_attempts(&activity, failure);
-            ending::time_out(owner, &mut activity, failure, RetryState::Timeout)?;
+            time_out_all_attempts(owner, &mut activity)?;
         }
         (DueKind::ActivityStartToClose { claim, .. }, ActivityState::Started { .. })
             if *claim == activity.claim =>
@@ -252,6 +233,29 @@ pub(crate) fn fire<'tables>(
         _ => return Ok(false),
     }
     Ok(true)
+}
+
+fn time_out_all_attempts<'tables>(
+    owner: &mut impl Owner<'tables>,
+    activity: &mut Activity,
+) -> Result<(), Fault> {
+    let is_canceled = activity.cancel_requested_event_id != 0
+        && owner.set().follows(Rule::TimeoutAfterCancelRequest);
+    let (failure, retry_state) = if ends_standalone(owner) {
+        (
+            failure_of(TimeoutType::ScheduleToClose),
+            RetryState::Timeout,
+        )
+    } else if is_canceled {
+        (
+            failure_of(TimeoutType::ScheduleToClose),
+            RetryState::CancelRequested,
+        )
+    } else {
+        (no_time_left(), RetryState::Timeout)
+    };
+    let failure = ending::with_attempts(activity, failure);
+    ending::time_out(owner, activity, failure, retry_state)
 }
 
 fn begin_attempt<'tables>(

@@ -11,6 +11,7 @@ use steadfast_proto::temporal::enums::v1::WorkerDeploymentVersionStatus as Statu
 use steadfast_proto::temporal::workflow::v1::post_reset_operation::{
     UpdateWorkflowOptions, Variant,
 };
+use steadfast_proto::temporal::workflow::v1::versioning_override::Override;
 use steadfast_proto::temporal::workflow::v1::{
     PostResetOperation, VersioningOverride, WorkflowExecutionOptions,
 };
@@ -220,4 +221,23 @@ fn a_run_that_returns_to_its_drained_version_makes_it_drain_again() {
     }
     world.set_override(None);
     assert_eq!(status(&world), Some(Status::Draining));
+}
+
+#[test]
+fn a_pin_without_a_version_keeps_a_pinned_workflow_where_it_is() {
+    let mut without_version = pinned("1");
+    if let Some(Override::Pinned(pin)) = &mut without_version.as_mut().unwrap().r#override {
+        pin.version = None;
+    }
+    let mut world = World::after_first_task(completion("1", PINNED, Vec::new()));
+    world.set_current("2");
+    world.set_override(without_version);
+    assert_eq!(
+        world
+            .versioning_info()
+            .versioning_override
+            .unwrap()
+            .r#override,
+        pinned("1").unwrap().r#override
+    );
 }

@@ -2,6 +2,7 @@
 
 use super::overrides::pinned;
 use super::{AUTO, PINNED, activity, completion, poller, sticky, version};
+use crate::workflows::heavy::LARGE;
 use crate::workflows::story::{complete_workflow, start_request, workflow_queue};
 use crate::workflows::world::World;
 use steadfast_engine::effect::Effect;
@@ -216,4 +217,30 @@ fn a_completion_that_does_not_end_the_transition_keeps_no_sticky_queue() {
     let scheduled = format!("{:?}", events.last().unwrap());
     assert!(scheduled.contains("WorkflowTaskScheduled"), "{scheduled}");
     assert!(scheduled.contains("kind: Normal"), "{scheduled}");
+}
+
+#[test]
+fn a_change_of_routing_reads_a_large_run_once_and_pauses_for_many() {
+    // The most megabytes that one mutation reads.
+    let most_read = |version, runs: usize, activities: usize| {
+        let mut world = World::of_engine_version(version)
+            .unchecked()
+            .with_versions();
+        for run in 0..runs {
+            world.start_with_large_memo(&run.to_string());
+            let commands = (0..activities).map(|id| activity(&id.to_string(), "other", false));
+            world.run_task("1", completion("1", PINNED, commands.collect()));
+        }
+        world.register("2", TaskKind::Activity, "other");
+        world.change_deployment(super::DeploymentChange::SetCurrent(super::choice("2")));
+        let mut most = 0;
+        while world.next_due().is_some_and(|(_, at)| at <= world.now) {
+            world.fire();
+            most = most.max(world.cost.read_bytes / LARGE as u64);
+        }
+        assert!(world.gets_activity("2", "other") && !world.gets_activity("", "other"));
+        most
+    };
+    assert_eq!([3, 4].map(|version| most_read(version, 2, 30)), [60, 2]);
+    assert_eq!([3, 4].map(|version| most_read(version, 60, 1)), [60, 25]);
 }

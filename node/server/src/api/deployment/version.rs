@@ -75,7 +75,7 @@ pub(crate) async fn describe_worker_deployment_version(
         };
         if request.report_task_queue_stats {
             let queue = QueueKey::new(namespace, *kind, name);
-            let (stats, by_priority) = task_queue::version_stats(api, &view, &queue, &id)?;
+            let (stats, by_priority) = task_queue::version_stats(api, &view, &queue, Some(&id))?;
             (shown.stats, shown.stats_by_priority_key) = (Some(stats), by_priority);
             // Each queue can have a long backlog.
             tokio::task::yield_now().await;

@@ -1,10 +1,14 @@
 //! Checks completion callbacks, and brings them into the form that is stored.
 
 use super::link;
+use crate::access::{Caller, Role};
 use crate::api::Api;
 use crate::api::status::{convert_fault, invalid};
 use crate::leader::outgoing::http::allowed_addresses;
+use steadfast_engine::Fault;
 use steadfast_engine::callback::CallbackLimits;
+use steadfast_engine::outgoing::{CALLBACK_TOKEN_HEADER, CallbackToken, SYSTEM_CALLBACK_URL};
+use steadfast_engine::read::completion::belongs_to_another;
 use steadfast_engine::read::namespace;
 use steadfast_engine::rules::Rule;
 use steadfast_nexus::AllowedAddresses;
@@ -15,7 +19,11 @@ use steadfast_proto::temporal::workflowservice::v1 as wire;
 use tonic::Status;
 
 /// What the callbacks of one namespace must meet.
-struct Rules {
+struct Rules<'a> {
+    api: &'a Api,
+    namespace: &'a str,
+    /// `None` without access control.
+    caller: Option<&'a Caller>,
     limits: CallbackLimits,
     addresses: AllowedAddresses,
 }
@@ -23,13 +31,14 @@ struct Rules {
 /// Checks the callbacks of a workflow's start. A link that a callback has leaves the request's links.
 pub(crate) fn workflow_callbacks(
     api: &Api,
+    caller: Option<&Caller>,
     request: &mut wire::StartWorkflowExecutionRequest,
 ) -> Result<(), Status> {
     let callbacks = &mut request.completion_callbacks;
     if callbacks.is_empty() {
         return Ok(());
     }
-    Rules::of(api, &request.namespace)?.check(callbacks, &request.links)?;
+    Rules::of(api, caller, &request.namespace)?.check(callbacks, &request.links)?;
     let is_in_callback = |link: &Link| callbacks.iter().any(|it| it.links.contains(link));
     request.links.retain(|link| !is_in_callback(link));
     Ok(())
@@ -38,13 +47,15 @@ pub(crate) fn workflow_callbacks(
 /// Checks the callbacks of an update, also if the namespace ignores them.
 pub(crate) fn update_callbacks(
     api: &Api,
+    caller: Option<&Caller>,
     request: &mut wire::UpdateWorkflowExecutionRequest,
 ) -> Result<(), Status> {
     let has_callbacks = |update: &&mut UpdateRequest| !update.completion_callbacks.is_empty();
     let Some(update) = request.request.as_mut().filter(has_callbacks) else {
         return Ok(());
     };
-    Rules::of(api, &request.namespace)?.check(&mut update.completion_callbacks, &update.links)?;
+    Rules::of(api, caller, &request.namespace)?
+        .check(&mut update.completion_callbacks, &update.links)?;
     if update.request_id.is_empty() {
         return Err(invalid(
             "invalid *update.Request: request_id is required when completion_callbacks are set",
@@ -56,6 +67,7 @@ pub(crate) fn update_callbacks(
 /// Checks the callbacks of a standalone activity's start.
 pub(crate) fn activity_callbacks(
     api: &Api,
+    caller: Option<&Caller>,
     request: &mut wire::StartActivityExecutionRequest,
 ) -> Result<(), Status> {
     if request.completion_callbacks.is_empty() {
@@ -66,18 +78,22 @@ pub(crate) fn activity_callbacks(
             "completion callbacks are not enabled for this namespace",
         ));
     }
-    Rules::of(api, &request.namespace)?.check(&mut request.completion_callbacks, &request.links)
+    Rules::of(api, caller, &request.namespace)?
+        .check(&mut request.completion_callbacks, &request.links)
 }
 
 fn limits(api: &Api, namespace: &str) -> Result<CallbackLimits, Status> {
     namespace::callback_limits(&api.shard.view(), namespace).map_err(|fault| convert_fault(&fault))
 }
 
-impl Rules {
-    fn of(api: &Api, namespace: &str) -> Result<Self, Status> {
+impl<'a> Rules<'a> {
+    fn of(api: &'a Api, caller: Option<&'a Caller>, namespace: &'a str) -> Result<Self, Status> {
         api.require_rule(Rule::Callbacks)?;
         let addresses = allowed_addresses(&api.shard.view(), namespace);
         Ok(Self {
+            api,
+            namespace,
+            caller,
             limits: limits(api, namespace)?,
             addresses: addresses.map_err(|fault| convert_fault(&fault))?,
         })
@@ -132,6 +148,31 @@ impl Rules {
         nexus.header = given
             .map(|(name, value)| (name.to_lowercase(), value))
             .collect();
+        let token = nexus.header.get(CALLBACK_TOKEN_HEADER);
+        let token = token.filter(|_| nexus.url == SYSTEM_CALLBACK_URL);
+        if let (Some(caller), Some(token)) = (self.caller, token)
+            && let Some(token) = CallbackToken::from_text(token)
+            && !self
+                .may_complete(caller, &token)
+                .map_err(|fault| convert_fault(&fault))?
+        {
+            return Err(Status::permission_denied(
+                "the callback would complete a Nexus operation of another namespace; start the \
+                 work in the namespace of its endpoint, or use a key that may write in the caller's",
+            ));
+        }
         Ok(())
+    }
+
+    /// A token proves nothing, because each reader of the caller's history can build it.
+    fn may_complete(&self, caller: &Caller, token: &CallbackToken) -> Result<bool, Fault> {
+        let view = self.api.shard.view();
+        let theirs = namespace::by_number(&view, token.run.namespace)?;
+        let (Some(theirs), Some(own)) = (theirs, namespace::by_name(&view, self.namespace)?) else {
+            return Ok(true);
+        };
+        Ok(theirs.number == own.number
+            || caller.has(Role::Write, Some(&theirs.name))
+            || !belongs_to_another(&view, token, own.number)?)
     }
 }

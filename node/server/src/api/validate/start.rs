@@ -18,6 +18,14 @@ use tonic::Status;
 /// `matching.maxFairnessKeyLength`, bytes.
 const FAIRNESS_KEY_BYTES_MAX: usize = 64;
 
+/// Autoscalers trust these search attributes, so only the server sets them.
+const VERSION_ATTRIBUTES: [&str; 4] = [
+    "TemporalUsedWorkerDeploymentVersions",
+    "TemporalWorkerDeployment",
+    "TemporalWorkerDeploymentVersion",
+    "TemporalWorkflowVersioningBehavior",
+];
+
 /// The fields that both requests share.
 struct Start<'request> {
     workflow_type: Option<&'request common::WorkflowType>,
@@ -31,6 +39,7 @@ struct Start<'request> {
     cron_schedule: &'request str,
     input: Option<&'request common::Payloads>,
     memo: Option<&'request common::Memo>,
+    search_attributes: Option<&'request common::SearchAttributes>,
     links: &'request [common::Link],
     versioning_override: Option<&'request VersioningOverride>,
     priority: Option<&'request common::Priority>,
@@ -51,6 +60,7 @@ macro_rules! start_of {
             cron_schedule: &$request.cron_schedule,
             input: $request.input.as_ref(),
             memo: $request.memo.as_ref(),
+            search_attributes: $request.search_attributes.as_ref(),
             links: &$request.links,
             versioning_override: $request.versioning_override.as_ref(),
             priority: $request.priority.as_ref(),
@@ -133,6 +143,15 @@ impl Start<'_> {
         versioning_override(self.versioning_override)?;
         priority(self.priority)?;
         links(self.links)?;
+        let mut names = self
+            .search_attributes
+            .iter()
+            .flat_map(|it| it.indexed_fields.keys());
+        if let Some(name) = names.find(|name| VERSION_ATTRIBUTES.contains(&name.as_str())) {
+            return Err(invalid(format!(
+                "{name} attribute can't be set in SearchAttributes"
+            )));
+        }
         blob(self.input, limits)?;
         let memo_bytes = self.memo.map_or(0, Message::encoded_len);
         if u64::try_from(memo_bytes).unwrap_or(u64::MAX) > limits.memo_bytes_max {
@@ -317,6 +336,15 @@ mod tests {
             }),
             "CronSchedule and WorkflowStartDelay may not be used together."
         );
+    }
+
+    #[test]
+    fn a_start_cannot_claim_a_version() {
+        for name in VERSION_ATTRIBUTES {
+            let indexed_fields = [(name.to_owned(), common::Payload::default())].into();
+            let given = Some(common::SearchAttributes { indexed_fields });
+            assert!(text(|request| request.search_attributes = given).starts_with(name));
+        }
     }
 
     fn big_memo() -> common::Memo {

@@ -53,11 +53,11 @@ impl Matching {
     }
 
     /// Records that a task was queued. A workflow task queue without waiting polls becomes unattended.
-    pub(crate) fn task_queued(&self, queue: &QueueKey) {
-        let mut state = self.lock();
+    pub(crate) fn task_queued(&self, list: TaskList<'_>) {
+        let (mut state, queue) = (self.lock(), list.queue);
         let line = state.lines.entry(queue.clone()).or_default();
         line.queued += 1;
-        line.rates.count(1, 0);
+        line.rates.count(list.version, 1, 0);
         line.empty.clear();
         if line.waiting.is_empty() && queue.kind == TaskKind::Workflow {
             state.unattended.insert(queue.clone());

@@ -8,7 +8,7 @@ use crate::leader::queries::QueryTask;
 use crate::shard::Unavailable;
 use std::borrow::Cow;
 use steadfast_engine::deployment::{QueueRouting, VersionId, ramp_hash};
-use steadfast_engine::id::QueueKey;
+use steadfast_engine::id::{QueueKey, TaskKind};
 use steadfast_engine::routing::Route;
 
 /// Limits the direct tasks that wait for a poll, for each version of a queue.
@@ -69,6 +69,9 @@ impl Matching {
                 return Err(Unavailable::Full(DIRECT_OF_LIST_MAX, what));
             }
         }
+        if let (DirectTask::Nexus(_), Some(line)) = (&task, state.lines.get_mut(queue)) {
+            line.rates.count(version.as_ref(), 1, 0);
+        }
         state.add_direct(queue, task);
         Ok(())
     }
@@ -81,6 +84,15 @@ impl Matching {
     /// Takes back a direct task whose poll has left. It was admitted before, so no limit applies.
     pub(crate) fn return_direct(&self, queue: &QueueKey, task: DirectTask) {
         self.lock().add_direct(queue, task);
+    }
+
+    /// Returns whether queries or Nexus tasks wait for a poll.
+    pub(crate) fn has_direct(&self, queue: &QueueKey) -> bool {
+        let state = self.lock();
+        state
+            .lines
+            .get(queue)
+            .is_some_and(|line| !line.direct.is_empty())
     }
 
     /// Removes a waiting direct task. Returns false when a poll has already taken it.
@@ -101,16 +113,31 @@ impl State {
             return false;
         };
         line.routing = routing;
-        for task in std::mem::take(&mut line.direct) {
+        self.offer_again(queue);
+        true
+    }
+
+    fn offer_again(&mut self, queue: &QueueKey) {
+        let line = self.lines.get_mut(queue);
+        let tasks = line.map(|line| std::mem::take(&mut line.direct));
+        for task in tasks.unwrap_or_default() {
             self.add_direct(queue, task);
         }
-        true
+    }
+
+    /// Gives out the Nexus tasks that have waited for the rate limits of their queues.
+    pub(super) fn release_nexus_tasks(&mut self) {
+        let limited = self.limited.iter().filter(|it| it.kind == TaskKind::Nexus);
+        for queue in limited.cloned().collect::<Vec<_>>() {
+            self.offer_again(&queue);
+        }
     }
 
     fn add_direct(&mut self, queue: &QueueKey, mut task: DirectTask) {
         let line = self.lines.entry(queue.clone()).or_default();
         let version = task.route().version(&line.routing).cloned();
         while let Some(at) = line.waiting.iter().position(|it| it.version == version)
+            && line.lets_leave(&task, version.as_ref())
             && let Some(waiter) = line.waiting.remove(at)
         {
             self.waiting -= 1;
@@ -124,13 +151,29 @@ impl State {
 }
 
 impl Line {
+    /// Counts a Nexus task that leaves. Returns false if it must wait for the queue's rate limit.
+    fn lets_leave(&mut self, task: &DirectTask, version: Option<&VersionId>) -> bool {
+        match task {
+            DirectTask::Query(..) => true,
+            DirectTask::Nexus(_) => {
+                let may_leave = self.take_share();
+                self.rates.count(version, 0, u32::from(may_leave));
+                may_leave
+            }
+        }
+    }
+
     /// Gives a waiting direct task to a poll. Returns the poll when none waits for its version.
     pub(super) fn give_direct(&mut self, waiter: Waiter) -> Option<Waiter> {
         let fits = |task: &DirectTask| task.is_for(waiter.version.as_ref(), &self.routing);
         let at = self.direct.iter().position(fits);
-        let Some(task) = at.and_then(|at| self.direct.remove(at)) else {
+        let Some((at, task)) = at.and_then(|at| Some((at, self.direct.remove(at)?))) else {
             return Some(waiter);
         };
+        if !self.lets_leave(&task, waiter.version.as_ref()) {
+            self.direct.insert(at, task);
+            return Some(waiter);
+        }
         if let Err(Found::Direct(task)) = waiter.answer.send(Found::Direct(task)) {
             self.direct.push_front(task);
         }

@@ -1,6 +1,6 @@
 //! The line of polls that wait on one queue.
 
-use super::rates::{Rates, WINDOW};
+use super::rates::{VersionRates, WINDOW};
 use super::{BacklogScan, DirectTask, SeenPoller, Visit};
 use crate::leader::Found;
 use crate::limiter::Limiter;
@@ -48,7 +48,7 @@ pub(super) struct Line {
     pub(super) look_asked: bool,
     /// Whether the last poll has named the queue as sticky.
     pub(super) is_sticky: bool,
-    pub(super) rates: Rates,
+    pub(super) rates: VersionRates,
     limiter: Option<Limiter>,
     last_poll: Option<Instant>,
     /// By identity and version: one process can run workers of several versions.

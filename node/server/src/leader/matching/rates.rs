@@ -2,6 +2,7 @@
 
 use std::collections::VecDeque;
 use std::time::Duration;
+use steadfast_engine::deployment::VersionId;
 use tokio::time::Instant;
 
 const STEP: Duration = Duration::from_secs(5);
@@ -23,12 +24,49 @@ struct Step {
     dispatched: u32,
 }
 
+/// The rates of each version that had tasks lately. `None` stands for unversioned workers.
 #[derive(Debug, Default)]
-pub(super) struct Rates(VecDeque<Step>);
+pub(super) struct VersionRates(Vec<(Option<VersionId>, Rates)>);
+
+impl VersionRates {
+    /// Counts tasks that were added to the list of a version, and tasks that left it.
+    pub(super) fn count(&mut self, version: Option<&VersionId>, added: u32, dispatched: u32) {
+        let known = self.0.iter().position(|(of, _)| of.as_ref() == version);
+        let at = known.unwrap_or_else(|| {
+            self.0.push((version.cloned(), Rates::default()));
+            self.0.len() - 1
+        });
+        self.0[at].1.count(added, dispatched);
+    }
+
+    pub(super) fn forget_idle_versions(&mut self) {
+        self.0.retain(|(_, rates)| rates.is_recent());
+    }
+
+    pub(super) fn is_recent(&self) -> bool {
+        self.0.iter().any(|(_, rates)| rates.is_recent())
+    }
+
+    pub(super) fn of(&self, version: Option<&VersionId>) -> TaskRates {
+        let found = self.0.iter().find(|(of, _)| of.as_ref() == version);
+        found.map_or_else(TaskRates::default, |(_, rates)| rates.per_second())
+    }
+
+    /// Returns the rates of the whole queue.
+    pub(super) fn per_second(&self) -> TaskRates {
+        let all = self.0.iter().map(|(_, rates)| rates.per_second());
+        all.fold(TaskRates::default(), |sum, more| TaskRates {
+            added: sum.added + more.added,
+            dispatched: sum.dispatched + more.dispatched,
+        })
+    }
+}
+
+#[derive(Debug, Default)]
+struct Rates(VecDeque<Step>);
 
 impl Rates {
-    /// Counts tasks that were added to the queue, and tasks that left it.
-    pub(super) fn count(&mut self, added: u32, dispatched: u32) {
+    fn count(&mut self, added: u32, dispatched: u32) {
         let now = Instant::now();
         let is_over = |step: &Step| now.duration_since(step.begun) >= STEP;
         if self.0.back().is_none_or(is_over) {
@@ -48,12 +86,12 @@ impl Rates {
     }
 
     /// Returns whether a task came or left within the window.
-    pub(super) fn is_recent(&self) -> bool {
+    fn is_recent(&self) -> bool {
         let last = self.0.back();
         last.is_some_and(|last| last.begun.elapsed() < WINDOW + STEP)
     }
 
-    pub(super) fn per_second(&self) -> TaskRates {
+    fn per_second(&self) -> TaskRates {
         let now = Instant::now();
         let recent = |step: &&Step| now.duration_since(step.begun) < WINDOW + STEP;
         let steps: Vec<&Step> = self.0.iter().filter(recent).collect();
@@ -78,6 +116,23 @@ impl Rates {
 mod tests {
     use super::*;
     use tokio::time::advance;
+
+    #[tokio::test(start_paused = true)]
+    async fn each_version_has_its_own_rates_and_the_queue_their_sum() {
+        let (mut rates, old) = (VersionRates::default(), VersionId::new("d", "old"));
+        rates.count(Some(&old), 5, 4);
+        rates.count(None, 1, 0);
+        let pair = |found: TaskRates| (found.added, found.dispatched);
+        assert_eq!(pair(rates.of(Some(&old))), (5.0, 4.0));
+        assert_eq!(
+            pair(rates.of(Some(&VersionId::new("d", "new")))),
+            (0.0, 0.0)
+        );
+        assert_eq!(pair(rates.per_second()), (6.0, 4.0));
+        advance(WINDOW + STEP).await;
+        rates.forget_idle_versions();
+        assert!(rates.0.is_empty());
+    }
 
     #[tokio::test(start_paused = true)]
     async fn old_tasks_do_not_count() {

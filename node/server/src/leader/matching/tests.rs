@@ -61,7 +61,7 @@ fn look(matching: &Matching, found: usize) -> Vec<Reservation> {
 
 /// Queues a task and reserves a poll for the task.
 fn claim_queued(matching: &Matching) -> Option<Reservation> {
-    matching.task_queued(&queue());
+    matching.task_queued(queue().list(None));
     let before = matching.begin_backlog_scans(&queue()).pop()?;
     let mut claims = matching.finish_backlog_scan(&queue(), &before, before.claims + 1);
     assert!(claims.len() <= 1);
@@ -164,7 +164,7 @@ async fn sticky_queues_are_named_after_ten_seconds_without_a_poll() {
         ..queue()
     };
     let matching = Matching::new();
-    matching.task_queued(&sticky);
+    matching.task_queued(sticky.list(None));
     assert!(
         matching.unattended().is_empty(),
         "a new leader knows nothing yet"
@@ -223,7 +223,7 @@ async fn a_sticky_task_whose_polls_left_before_the_look_is_watched() {
     };
     let deadline = Instant::now() + Duration::from_secs(60);
     let answer = matching.register(&poll, deadline, VISIT).unwrap();
-    matching.task_queued(&sticky);
+    matching.task_queued(sticky.list(None));
     drop(answer);
     let before = matching.begin_backlog_scans(&sticky).pop().unwrap();
     assert!(matching.finish_backlog_scan(&sticky, &before, 1).is_empty());
@@ -291,6 +291,48 @@ async fn one_poll_too_many_is_refused_until_another_leaves() {
         assert!(matching.leave(&poll_of(0, 0).queue, poll(0).id));
         assert!(register(limit).is_ok());
     }
+}
+
+#[tokio::test(start_paused = true)]
+async fn polls_for_waiting_tasks_have_room_of_their_own() {
+    let (matching, deadline) = (Matching::new(), Instant::now() + Duration::from_secs(60));
+    let for_task =
+        |number| matching.register_for_task(&poll_of(number % 1_000, number), deadline, VISIT);
+    let _polls: Vec<_> = (0..POLLS_WITH_TASK_MAX)
+        .map(|it| for_task(it).unwrap())
+        .collect();
+    assert!(for_task(POLLS_WITH_TASK_MAX).is_err());
+}
+
+#[tokio::test(start_paused = true)]
+async fn nexus_tasks_leave_at_the_rate_of_their_queue() {
+    let matching = Matching::new();
+    let mut polls: Vec<_> = (0..10).map(poll).collect();
+    polls
+        .iter_mut()
+        .for_each(|it| it.queue.kind = TaskKind::Nexus);
+    let queue = polls[0].queue.clone();
+    matching.limit_rate(&queue, Some(2.0));
+    // Half of the polls come before the tasks, and half after them.
+    let mut answers: Vec<_> = polls[..5]
+        .iter()
+        .map(|it| register(&matching, it))
+        .collect();
+    for number in 0..10 {
+        let task = DirectTask::Nexus(number.to_string());
+        matching
+            .offer_direct(&queue, task, Default::default())
+            .unwrap();
+    }
+    answers.extend(polls[5..].iter().map(|it| register(&matching, it)));
+    for waiting in [8, 6, 4] {
+        assert_eq!(matching.counts().0, waiting);
+        tokio::time::advance(Duration::from_secs(1)).await;
+        assert_eq!(matching.reopened(), []);
+    }
+    matching.limit_rate(&queue, None);
+    matching.reopened();
+    assert_eq!(matching.counts().0, 0);
 }
 
 #[tokio::test(start_paused = true)]

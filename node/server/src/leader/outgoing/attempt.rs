@@ -1,5 +1,6 @@
 //! One attempt of an outgoing call, from its request to its recorded outcome.
 
+use super::http::callback_url_for_workers;
 use super::{PAUSE, outcome};
 use crate::leader::nexus_tasks::{NoAnswer, Offered, Receipt};
 use crate::leader::{Leader, LeaderDuties};
@@ -196,6 +197,14 @@ impl Attempt<'_> {
         times: (Duration, Instant),
     ) -> Option<(CallOutcome, Option<Receipt>)> {
         add_headers(&mut request);
+        if let Some(Variant::StartOperation(start)) = &mut request.variant {
+            match callback_url_for_workers(&self.core.view(), self.ready.call.run.namespace) {
+                Ok(Some(url)) => start.callback = url,
+                Ok(None) => {}
+                // The call is retried, because the operator can mend the configuration.
+                Err(why) => return Some((outcome::error(call_error(why, true)), None)),
+            }
+        }
         let id = self.core.entropy.uuid();
         let mut offered = Offered::new(
             Leader::of(self.office),

@@ -24,6 +24,7 @@ use tokio::sync::Semaphore;
 use tokio::time::{Instant, timeout};
 
 const TEMPLATE_KEY: &str = "component.nexusoperations.callback.endpoint.template";
+const SYSTEM_URL_KEY: &str = "component.nexusoperations.useSystemCallbackURL";
 
 /// The way out of a real node.
 #[derive(Debug)]
@@ -133,12 +134,26 @@ pub(crate) fn allowed_addresses(
     Ok(AllowedAddresses::from_json(&value.unwrap_or_default()))
 }
 
+/// Returns the URL at which a worker completes the operations of a namespace; `None` for the
+/// cluster's own way without HTTP.
+pub(super) fn callback_url_for_workers(
+    tables: &dyn Tables,
+    caller: NamespaceNumber,
+) -> Result<Option<String>, String> {
+    let uses_system = setting(tables, SYSTEM_URL_KEY).map_err(unreadable)?;
+    if uses_system.and_then(|it| it.as_bool()) != Some(false) {
+        return Ok(None);
+    }
+    let caller = by_number(tables, caller).map_err(unreadable)?;
+    caller.map(|it| own_callback_url(tables, &it)).transpose()
+}
+
 /// Returns the URL at which an external endpoint completes the operations of a namespace.
 fn own_callback_url(tables: &dyn Tables, caller: &Namespace) -> Result<String, String> {
     let template = setting(tables, TEMPLATE_KEY).map_err(unreadable)?;
     match template.as_ref().and_then(|template| template.as_str()) {
         // The second is Temporal's default.
-        None | Some("" | "unset") => Err(format!("an external endpoint needs {TEMPLATE_KEY}")),
+        None | Some("" | "unset") => Err(format!("a callback over HTTP needs {TEMPLATE_KEY}")),
         Some(template) => callback_url(template, &caller.name, &caller.id)
             .map_err(|why| format!("{TEMPLATE_KEY}: {why}")),
     }

@@ -1,8 +1,8 @@
 //! Shares the room for calls in flight between their destinations.
 //!
 //! A lane may begin a call while it holds less than a quarter of what is still free, in calls and in
-//! bytes. So one lane gets at most a fifth of the room, and some room stays free however many
-//! destinations do not answer.
+//! bytes. So one lane gets at most a fifth of the room. About 30 destinations that do not answer
+//! use all of it; the lanes then take turns as calls end.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use steadfast_engine::id::QueueKey;

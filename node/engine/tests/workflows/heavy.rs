@@ -1,0 +1,139 @@
+//! Calls beside large memos and heartbeat details read little. Each test also shows the cost under
+//! the rules of engine version 3, which lack that protection.
+
+use crate::workflows::requests::{activity, payloads, target};
+use crate::workflows::story::{start_request, timer};
+use crate::workflows::world::World;
+use steadfast_engine::mutation::{
+    ActivityOperation, ActivitySelection, ActivityTarget, SelectedActivities,
+};
+use steadfast_engine::proto::Proto;
+use steadfast_engine::round::Round;
+use steadfast_engine::tables::{Due, DueKind, Key};
+use steadfast_engine::{ENGINE_VERSION, Mutation, Record};
+use steadfast_proto::temporal::common::v1::Memo;
+use steadfast_proto::temporal::workflowservice::v1 as wire;
+
+pub(crate) const LARGE: usize = 1_000_000;
+
+impl World {
+    pub(crate) fn start_with_large_memo(&mut self, workflow_id: &str) {
+        let value = payloads(LARGE).unwrap().payloads.remove(0);
+        let request = wire::StartWorkflowExecutionRequest {
+            workflow_id: workflow_id.into(),
+            memo: Some(Memo {
+                fields: [("large".to_owned(), value)].into(),
+            }),
+            ..start_request()
+        };
+        self.call(Mutation::StartWorkflowExecution(Proto(request)))
+            .unwrap();
+    }
+
+    fn pause_activity(&mut self, id: &str) {
+        let pause = Mutation::OperateActivities {
+            selection: ActivitySelection::Workflow {
+                execution: target("main"),
+                activities: SelectedActivities::Id(id.into()),
+            },
+            operation: ActivityOperation::Pause {
+                identity: String::new(),
+                reason: String::new(),
+                request_id: id.into(),
+            },
+        };
+        self.call(pause).unwrap();
+    }
+
+    fn complete_by_id(&mut self, id: &str) {
+        let target = ActivityTarget::Id {
+            namespace: "default".into(),
+            workflow_id: "main".into(),
+            run_id: String::new(),
+            activity_id: id.into(),
+        };
+        let request = Proto::default();
+        self.call(Mutation::RespondActivityTaskCompleted { target, request })
+            .unwrap();
+    }
+
+    fn lists_paused_activities(&self) -> bool {
+        let attributes = self.newest("main").search_attributes;
+        attributes.contains_key("TemporalPauseInfo")
+    }
+
+    /// Returns how many of the due items one round takes.
+    fn round_of(&self, items: impl Iterator<Item = Due>) -> usize {
+        let mut round = Round::default();
+        let taken = items.filter(|due| round.takes(&self.memory, due).unwrap());
+        taken.count()
+    }
+}
+
+#[test]
+fn the_pause_and_the_end_of_an_activity_read_no_details_of_the_others() {
+    let read_bytes = |version| {
+        let mut world = World::of_engine_version(version).unchecked();
+        world.start();
+        world.decide("q", (0..=20).map(activity).collect());
+        for _ in 0..20 {
+            let target = ActivityTarget::Token(world.claim_activity().unwrap());
+            let request = Proto(wire::RecordActivityTaskHeartbeatRequest {
+                details: payloads(LARGE),
+                ..Default::default()
+            });
+            let heartbeat = Mutation::RecordActivityTaskHeartbeat { target, request };
+            world.call(heartbeat).unwrap();
+        }
+        world.pause_activity("20");
+        let of_pause = world.cost;
+        assert!(world.lists_paused_activities());
+        world.complete_by_id("20");
+        assert!(!world.lists_paused_activities());
+        of_pause.max(world.cost).read_bytes / LARGE as u64
+    };
+    assert_eq!([3, ENGINE_VERSION].map(read_bytes), [20, 0]);
+}
+
+#[test]
+fn activities_that_older_rules_paused_stay_listed_until_the_last_one_ends() {
+    let mut world = World::of_engine_version(3);
+    world.start();
+    world.decide("q", (0..3).map(activity).collect());
+    world.pause_activity("0");
+    world.pause_activity("1");
+    world
+        .call(Mutation::RaiseEngineVersion(ENGINE_VERSION))
+        .unwrap();
+    world.pause_activity("2");
+    for (id, is_listed) in [("0", true), ("2", true), ("1", false)] {
+        world.complete_by_id(id);
+        assert_eq!(world.lists_paused_activities(), is_listed, "{id}");
+    }
+}
+
+#[test]
+fn a_round_takes_all_small_items_but_few_large_or_long_ones() {
+    let mut world = World::without_checks();
+    world.start_id("small");
+    world.decide("q", vec![timer("t", 1)]);
+    world.start_with_large_memo("large");
+    world.decide("q", vec![timer("t", 1)]);
+    let timer_of = |id: &str| {
+        let mut records = world.memory.0.values();
+        let found = records.find_map(|record| match &**record {
+            Record::Due(due) if due.run.id == id => Some(due.clone()),
+            _ => None,
+        });
+        found.unwrap()
+    };
+    let many = |due| std::iter::repeat_n(due, 256);
+    assert_eq!(world.round_of(many(timer_of("small"))), 256);
+    assert_eq!(world.round_of(many(timer_of("large"))), 13);
+    let long = Due {
+        kind: DueKind::Repair { from: Key::new() },
+        ..timer_of("small")
+    };
+    let timers_behind = many(long).chain(many(timer_of("small")));
+    assert_eq!(world.round_of(timers_behind), 4 + 256);
+}

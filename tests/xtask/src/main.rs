@@ -31,6 +31,7 @@ mod upgrade;
 use clap::{Parser, Subcommand};
 use program::Arguments;
 use std::io::Write;
+use std::os::unix::process::CommandExt;
 use std::path::PathBuf;
 use std::process::ExitCode;
 
@@ -127,7 +128,26 @@ enum Command {
     CheckPage(page::CheckArgs),
 }
 
+/// Starts again without the variables that `cargo run` sets for this package. ring's build script
+/// watches them, so a `cargo test` between two of our commands would build most crates twice.
+fn forget_package_variables() {
+    let names = std::env::vars_os().filter_map(|(name, _)| name.into_string().ok());
+    let is_own =
+        |name: &String| name.starts_with("CARGO_PKG_") || name.starts_with("CARGO_MANIFEST_");
+    let own: Vec<String> = names.filter(is_own).collect();
+    let Some(program) = std::env::current_exe().ok().filter(|_| !own.is_empty()) else {
+        return;
+    };
+    let mut again = std::process::Command::new(program);
+    for name in own {
+        again.env_remove(name);
+    }
+    let error = again.args(std::env::args_os().skip(1)).exec();
+    say(&format!("some builds may be repeated: {error}"));
+}
+
 fn main() -> ExitCode {
+    forget_package_variables();
     let result = match Xtask::parse().command {
         Command::Test(args) => steps::test(&args),
         Command::T(arguments) => nextest::run(arguments),

@@ -9,12 +9,15 @@ use crate::tables::{Due, DueKind, Key, Record, Tables, keys, run_prefix};
 
 /// Limits the items that can each spend the whole budget of a mutation.
 const LONG_ITEMS_MAX: usize = 4;
+/// A deletion reads each pending activity, whose size is unknown before. This assumes 256 KB.
+const ACTIVITY_STEPS: u64 = 1_000;
 
-/// One round of the leader's loop. Long work and the other items have a limit each, so that long
-/// work delays no timer.
+/// One round of the leader's loop. Long work, deletions and the other items have a limit each, so
+/// that the first two delay no timer.
 #[derive(Debug, Default)]
 pub struct Round {
     long_items: usize,
+    deletion_steps: u64,
     steps: u64,
 }
 
@@ -25,17 +28,25 @@ impl Round {
             self.long_items += 1;
             return Ok(self.long_items <= LONG_ITEMS_MAX);
         }
+        if due.kind == DueKind::Retention {
+            return self.takes_deletion(tables, &due.run);
+        }
         if self.steps >= MUTATION_STEPS {
             return Ok(false);
         }
         if let Some(id) = due.kind.activity() {
             self.steps += change_steps(tables, &keys::activity_key(&due.run, id))?;
         }
-        let steps = match due.kind == DueKind::Retention {
-            true => deletion_steps(tables, &due.run)?,
-            false => change_steps(tables, &keys::run_key(&due.run))?,
-        };
-        self.steps += steps;
+        self.steps += change_steps(tables, &keys::run_key(&due.run))?;
+        Ok(true)
+    }
+
+    /// As [`Round::takes`], for the next slice of a deletion.
+    pub fn takes_deletion(&mut self, tables: &dyn Tables, run: &RunRef) -> Result<bool, Fault> {
+        if self.deletion_steps >= MUTATION_STEPS {
+            return Ok(false);
+        }
+        self.deletion_steps += deletion_steps(tables, run)?;
         Ok(true)
     }
 }
@@ -63,16 +74,20 @@ fn change_steps(tables: &dyn Tables, key: &Key) -> Result<u64, Fault> {
 /// Estimates the price of the next slice of a deletion.
 fn deletion_steps(tables: &dyn Tables, run: &RunRef) -> Result<u64, Fault> {
     let slice = SLICE_RECORDS as u64;
-    let Some(record) = tables.get(&keys::run_key(run))? else {
-        let first = run_prefix(run);
-        let left = tables.keys(&first, &keys::prefix_end(&first), 1, false)?;
-        return Ok(record_steps(0) * if left.is_empty() { 1 } else { slice });
+    let has_keys = |prefix: Key| {
+        let found = tables.keys(&prefix, &keys::prefix_end(&prefix), 1, false)?;
+        Ok::<_, Fault>(!found.is_empty())
     };
-    let mut records = 1;
-    if let Record::Run(run) = &*record {
-        // A pending activity also has a queue entry and due items.
-        records =
-            run.next_event_id.unsigned_abs().min(slice) + 4 * run.pending_activities.min(slice);
-    }
-    Ok(record_steps(record.payload_bytes()) + records * record_steps(0))
+    let (bytes, records, activities) = match tables.get(&keys::run_key(run))?.as_deref() {
+        Some(record @ Record::Run(run)) => {
+            let events = run.next_event_id.unsigned_abs();
+            (record.payload_bytes(), events, run.pending_activities)
+        }
+        Some(record) => (record.payload_bytes(), 1, 0),
+        None if has_keys(keys::activity_prefix(run))? => (0, slice, slice),
+        None if has_keys(run_prefix(run))? => (0, slice, 0),
+        None => (0, 0, 0),
+    };
+    let of_activities = (activities * ACTIVITY_STEPS).min(MUTATION_STEPS / LONG_ITEMS_MAX as u64);
+    Ok(record_steps(bytes) + records.min(slice) * record_steps(0) + of_activities)
 }

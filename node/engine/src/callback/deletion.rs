@@ -24,6 +24,12 @@ pub(crate) fn delay(set: &mut WriteSet<'_>, run: &RunRef) -> Result<bool, Fault>
     Ok(true)
 }
 
+/// Returns whether [`delay`] has been called, and the deletion still waits. Writes nothing.
+pub(crate) fn is_delayed(set: &WriteSet<'_>, run: &RunRef) -> Result<bool, Fault> {
+    let waits = totals(set, run)?.is_some_and(|it| it.delays_deletion && it.untried > 0);
+    Ok(waits && !quarantine::contains(set, run)?)
+}
+
 impl Callbacks<'_, '_> {
     fn delay_deletion(&mut self) {
         if !std::mem::replace(&mut self.totals.delays_deletion, true) {

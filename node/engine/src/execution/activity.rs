@@ -372,17 +372,27 @@ pub(crate) fn note_cancel_request<'tables>(
 /// Applies the part of a reset that waited for the end of the running attempt. Returns whether there
 /// was a reset.
 fn finish_reset<'tables>(owner: &mut impl Owner<'tables>, activity: &mut Activity) -> bool {
-    if std::mem::take(&mut activity.added.restores_options)
-        && let Some(original) = activity.added.original_options.take()
-    {
-        timeout::disarm_all(owner, activity);
-        options::set_options(activity, &original);
+    if restore_options_of_reset(owner, activity) {
         timeout::arm_schedule_to_close(owner, activity);
     }
     if std::mem::take(&mut activity.added.drops_heartbeat) {
         forget_heartbeat(owner, activity);
     }
     std::mem::take(&mut activity.added.reset_requested)
+}
+
+/// Restores the options if a reset has asked for that, and then removes the activity's due items.
+fn restore_options_of_reset<'tables>(
+    owner: &mut impl Owner<'tables>,
+    activity: &mut Activity,
+) -> bool {
+    let is_asked = std::mem::take(&mut activity.added.restores_options);
+    let Some(original) = activity.added.original_options.take_if(|_| is_asked) else {
+        return false;
+    };
+    timeout::disarm_all(owner, activity);
+    options::set_options(activity, &original);
+    true
 }
 
 fn forget_heartbeat<'tables>(owner: &impl Owner<'tables>, activity: &mut Activity) {

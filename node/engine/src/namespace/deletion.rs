@@ -53,7 +53,12 @@ pub(crate) fn fire(
     if namespace.state != i32::from(NamespaceState::Deleted) {
         return Ok(());
     }
-    let next = if delete_executions(set, number)? || delete_queues(set, number)? {
+    let next = if delete_executions(set, number)? {
+        Some(set.now)
+    } else if set.follows(Rule::ReadsArePaid) && has_executions(set, number)? {
+        // The step may have paused before an open execution, which still needs its queue entries.
+        Some(set.now.after(PAUSE))
+    } else if delete_queues(set, number)? {
         Some(set.now)
     } else if has_executions(set, number)? || sends_messages(set, number)? {
         Some(set.now.after(PAUSE))
@@ -95,6 +100,10 @@ fn delete_executions(set: &mut WriteSet<'_>, namespace: NamespaceNumber) -> Resu
             deleted |= delete_execution(set, &row.run)?;
             if set.written() >= RECORDS_MAX || deleted && set.must_pause() {
                 return Ok(true);
+            }
+            // Executions that only wait can be large too.
+            if set.must_pause() && set.follows(Rule::ReadsArePaid) {
+                return Ok(false);
             }
         }
     }
@@ -155,7 +164,8 @@ fn delete_execution(set: &mut WriteSet<'_>, run: &RunRef) -> Result<bool, Fault>
 
 /// A caller in another namespace learns of the end only by a callback.
 fn waits_for_callbacks(set: &mut WriteSet<'_>, run: &RunRef) -> Result<bool, Fault> {
-    Ok(set.follows(Rule::DeletionLeavesNothing) && callback::deletion::delay(set, run)?)
+    Ok(set.follows(Rule::DeletionLeavesNothing)
+        && (callback::deletion::is_delayed(set, run)? || callback::deletion::delay(set, run)?))
 }
 
 fn has_executions(set: &WriteSet<'_>, namespace: NamespaceNumber) -> Result<bool, Fault> {

@@ -134,6 +134,12 @@ fn a_round_takes_all_small_items_but_few_large_or_long_ones() {
         kind: DueKind::Repair { from: Key::new() },
         ..timer_of("small")
     };
+    let deletion = Due {
+        kind: DueKind::Retention,
+        ..timer_of("large")
+    };
+    let timers_behind = many(deletion).chain(many(timer_of("small")));
+    assert_eq!(world.round_of(timers_behind), 26 + 256);
     let timers_behind = many(long).chain(many(timer_of("small")));
     assert_eq!(world.round_of(timers_behind), 4 + 256);
 }

@@ -136,10 +136,7 @@ pub(super) async fn run(core: &Core, office: &Office) {
                 .due_lag_micros
                 .store(micros, Ordering::Relaxed);
         }
-        let deletions = deletions
-            .into_iter()
-            .take(core.sizes.batch(FIRED_MAX))
-            .map(Mutation::DeleteSlice);
+        let deletions = slices(core, alarm, deletions);
         let mutations = firings(core, fires).into_iter().chain(deletions);
         if !propose(core, office, mutations).await {
             sleep(PAUSE).await;
@@ -182,6 +179,21 @@ fn firings(core: &Core, items: Vec<Item>) -> Vec<Mutation> {
         (!waits).then_some(Mutation::FireDue(key))
     };
     items.into_iter().filter_map(firing).collect()
+}
+
+/// Returns the next slices of as many deletions as a round takes. The others wait for the next one.
+fn slices(core: &Core, alarm: &Alarm, mut runs: BTreeSet<RunRef>) -> Vec<Mutation> {
+    let (view, mut round, mut slices) = (core.view(), Round::default(), Vec::new());
+    while slices.len() < core.sizes.batch(FIRED_MAX)
+        && let Some(run) = runs.first()
+        && round.takes_deletion(&view, run).unwrap_or(true)
+    {
+        slices.extend(runs.pop_first().map(Mutation::DeleteSlice));
+    }
+    if !runs.is_empty() {
+        alarm.lock().deletions.append(&mut runs);
+    }
+    slices
 }
 
 /// Proposes all mutations. Returns false when none succeeded.

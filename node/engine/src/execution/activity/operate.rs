@@ -200,6 +200,8 @@ pub(crate) fn update_options<'tables>(
     mut activity: Box<Activity>,
     change: Change<'_>,
 ) -> Result<ActivityOptions, Stop> {
+    // The end of the attempt must not undo this later change.
+    super::restore_options_of_reset(owner, &mut activity);
     let mut given = change.given.clone();
     if change.paths.contains(&OptionPath::RetryPolicy) && is_operated_alone(owner) {
         let defaults = owner.limits()?.activity_retry;

@@ -71,6 +71,12 @@ impl Matching {
         }
         if let (DirectTask::Nexus(_), Some(line)) = (&task, state.lines.get_mut(queue)) {
             line.rates.count(version.as_ref(), 1, 0);
+            // Tasks that the rate limit holds back go first.
+            if line.limit().is_some() {
+                line.direct.push_back(task);
+                state.offer_again(queue);
+                return Ok(());
+            }
         }
         state.add_direct(queue, task);
         Ok(())

@@ -330,6 +330,12 @@ async fn nexus_tasks_leave_at_the_rate_of_their_queue() {
         tokio::time::advance(Duration::from_secs(1)).await;
         assert_eq!(matching.reopened(), []);
     }
+    tokio::time::advance(Duration::from_secs(1)).await;
+    let late = DirectTask::Nexus("late".to_owned());
+    matching
+        .offer_direct(&queue, late, Default::default())
+        .unwrap();
+    assert!(matching.withdraw_direct(&queue, "late"), "it has overtaken");
     matching.limit_rate(&queue, None);
     matching.reopened();
     assert_eq!(matching.counts().0, 0);

@@ -252,8 +252,8 @@ impl Rig {
         let took = began.elapsed().as_secs_f64();
         let bytes = self.cluster.hosts[at].disk.used();
         Ok(format!(
-            "node {new} serves after {serves:.1} s and votes after {took:.1} s; its disk holds {:.2} \
-             its disk",
+            "node {new} serves after {serves:.1} s and votes after {took:.1} s; its disk holds \
+             {:.2} GB",
             bytes as f64 / 1e9
         ))
     }

@@ -121,6 +121,14 @@ struct Fetch {
     errors: Vec<String>,
 }
 
+impl Fetch {
+    /// A failed fetch is repeated after [`FETCH_PAUSE`], whatever `age` allows.
+    fn is_fresh(&self, age: Duration) -> bool {
+        let has_failed = !self.errors.is_empty();
+        self.ended_at.elapsed() < if has_failed { FETCH_PAUSE } else { age }
+    }
+}
+
 impl KeySets {
     pub(super) fn new(sources: Vec<KeySource>) -> Self {
         Self {
@@ -151,8 +159,9 @@ impl KeySets {
         if !keys.is_empty() {
             return Ok(keys);
         }
-        let first_asked_at = self.unknown.get(&hash(id)).unwrap_or_else(Instant::now);
-        self.unknown.insert(hash(id), first_asked_at);
+        let id_hash = hash(id);
+        let first_asked_at = self.unknown.get(&id_hash).unwrap_or_else(Instant::now);
+        self.unknown.insert(id_hash, first_asked_at);
         let fetch = self.fetch_if_older(FETCH_PAUSE).await;
         let keys = self.with_id(id);
         match fetch.filter(|fetch| fetch.errors.is_empty()) {
@@ -175,15 +184,8 @@ impl KeySets {
     async fn fetch_if_older(self: &Arc<Self>, age: Duration) -> Option<Arc<Fetch>> {
         let fetched = async {
             let turn = self.turn.clone().lock_owned().await;
-            let is_fresh = self.last.load().as_ref().is_some_and(|last| {
-                last.ended_at.elapsed()
-                    < if last.errors.is_empty() {
-                        age
-                    } else {
-                        FETCH_PAUSE
-                    }
-            });
-            if !is_fresh {
+            let last = self.last.load_full();
+            if !last.is_some_and(|last| last.is_fresh(age)) {
                 // A task of its own, so that a caller who leaves cannot stop the fetch.
                 let sets = self.clone();
                 let fetch = async move {

@@ -5,7 +5,6 @@
 use super::{kind, stats_by_priority, total, version_stats};
 use crate::api::Api;
 use crate::api::status::{convert_fault, invalid};
-use crate::leader::matching::SeenPoller;
 use crate::shard::View;
 use std::collections::{BTreeMap, BTreeSet};
 use steadfast_engine::deployment::VersionId;
@@ -107,11 +106,11 @@ fn type_info(
     queue: &QueueKey,
     part: &Part,
 ) -> Result<taskqueue::TaskQueueTypeInfo, Status> {
-    let is_shown = |poller: &SeenPoller| match part {
-        _ if !request.report_pollers => false,
-        Part::WholeQueue => true,
-        Part::Version(version) => poller_version(&poller.worker) == *version,
-        Part::Nothing => false,
+    let pollers = match part {
+        _ if !request.report_pollers => Vec::new(),
+        Part::WholeQueue => api.pollers(queue, |_| true),
+        Part::Version(version) => api.pollers(queue, |it| poller_version(&it.worker) == *version),
+        Part::Nothing => Vec::new(),
     };
     let stats = match part {
         _ if !request.report_stats => None,
@@ -122,6 +121,5 @@ fn type_info(
         Part::Version(version) => Some(version_stats(api, view, queue, version.as_ref())?.0),
         Part::Nothing => Some(taskqueue::TaskQueueStats::default()),
     };
-    let pollers = api.pollers(queue, is_shown);
     Ok(taskqueue::TaskQueueTypeInfo { pollers, stats })
 }

@@ -166,6 +166,8 @@ rules! {
         "Operators pause and unpause workflows.";
     ReadsArePaid 4
         "Long work also pauses for the bytes that it has read.";
+    LargePartsApart 4
+        "A large memo and large heartbeat details have records of their own, which only their readers load.";
     PausesAreCounted 4
         "A run counts its paused activities, so that a call about one activity reads no other.";
     DeletionLeavesNothing 4

@@ -17,6 +17,7 @@ use crate::reply::{Fault, Refusal, Stop};
 use crate::rules::Rule;
 use crate::tables::{
     Activity, ActivityRun, ActivityState, DueKind, Record, VisibilityRow, WriteSet, keys,
+    large_part,
 };
 use crate::time::{Span, Timestamp};
 use crate::visibility;
@@ -244,9 +245,12 @@ impl<'set, 'tables> ActivityExecution<'set, 'tables> {
         if callback::totals(self.set, reference)?.is_some() {
             callback::deletion::delete_all(self.set, reference)?;
         }
+        // A quarantined activity may lack its attempts.
+        if let Some(attempts) = activity::load(&self, ONLY_ACTIVITY)? {
+            large_part::delete_holder(self.set, reference, &*attempts);
+        }
         for key in [
             keys::run_key(reference),
-            keys::activity_key(reference, ONLY_ACTIVITY),
             keys::due_key(expires_at, reference, &DueKind::Retention),
         ] {
             self.set.delete(key);

@@ -7,6 +7,7 @@ mod callback;
 mod deployment;
 mod history;
 mod index;
+mod large_part;
 mod nexus;
 mod nexus_execution;
 mod outbox;

@@ -115,7 +115,7 @@ pub struct AssignedWorkflowTask {
     pub messages: Vec<Message>,
 }
 
-/// A claimed activity task. Input, header and type are in the activity's record.
+/// A claimed activity task. Input, header and type are stored with the activity.
 #[derive(Debug, Clone, PartialEq)]
 pub struct AssignedActivityTask {
     /// The token's content.

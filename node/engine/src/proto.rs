@@ -69,6 +69,12 @@ impl<M> Deref for Proto<M> {
     }
 }
 
+impl<M> std::borrow::Borrow<M> for Proto<M> {
+    fn borrow(&self) -> &M {
+        &self.0
+    }
+}
+
 impl<M> DerefMut for Proto<M> {
     fn deref_mut(&mut self) -> &mut M {
         &mut self.0

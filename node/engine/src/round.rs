@@ -5,6 +5,7 @@ use crate::id::RunRef;
 use crate::mutation::delete_workflow_execution::SLICE_RECORDS;
 use crate::read::schedule::has_backfills;
 use crate::reply::Fault;
+use crate::tables::large_part::HEARTBEAT_DETAILS;
 use crate::tables::{Due, DueKind, Key, Record, Tables, keys, run_prefix};
 
 /// Limits the items that can each spend the whole budget of a mutation.
@@ -34,10 +35,7 @@ impl Round {
         if self.steps >= MUTATION_STEPS {
             return Ok(false);
         }
-        if let Some(id) = due.kind.activity() {
-            self.steps += change_steps(tables, &keys::activity_key(&due.run, id))?;
-        }
-        self.steps += change_steps(tables, &keys::run_key(&due.run))?;
+        self.steps += item_steps(tables, due)?;
         Ok(true)
     }
 
@@ -65,10 +63,30 @@ fn is_long(tables: &dyn Tables, due: &Due) -> Result<bool, Fault> {
     Ok(continues_later || due.kind == DueKind::Schedule && has_backfills(tables, &due.run)?)
 }
 
-/// Returns the price of reading a record and writing it again.
-fn change_steps(tables: &dyn Tables, key: &Key) -> Result<u64, Fault> {
-    let bytes = tables.get(key)?.map_or(0, |record| record.payload_bytes());
-    Ok(2 * record_steps(bytes))
+/// Estimates the price of an item that is done in one mutation: it reads its subject, and writes it
+/// again.
+fn item_steps(tables: &dyn Tables, due: &Due) -> Result<u64, Fault> {
+    let activity = due
+        .kind
+        .activity()
+        .map(|id| keys::activity_key(&due.run, id));
+    let mut steps = 0;
+    for key in activity.into_iter().chain([keys::run_key(&due.run)]) {
+        let bytes = match tables.get(&key)?.as_deref() {
+            // A time-out copies the details into its event.
+            Some(record @ Record::Activity(activity)) => record
+                .payload_bytes()
+                .max(HEARTBEAT_DETAILS.bytes(activity)),
+            // The next run of the chain gets a copy of the parts.
+            Some(record @ Record::Run(run)) if due.kind == DueKind::RunTimeout => {
+                record.payload_bytes() + run.added.parts_apart.values().sum::<u64>()
+            }
+            Some(record) => record.payload_bytes(),
+            None => 0,
+        };
+        steps += 2 * record_steps(bytes);
+    }
+    Ok(steps)
 }
 
 /// Estimates the price of the next slice of a deletion.

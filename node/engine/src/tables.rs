@@ -18,6 +18,7 @@ mod execution_count;
 mod external;
 mod history;
 mod key;
+pub mod large_part;
 mod limits_in_force;
 mod meta;
 mod namespace;
@@ -108,6 +109,7 @@ pub mod keys {
         history_prefix,
     };
     pub use super::key::{execution_prefix, key_after, prefix_end, run_number_of_key};
+    pub use super::large_part::large_part_prefix;
     pub use super::meta::{SETTINGS, config_file_key, config_key, index_progress_key, meta_key};
     pub use super::namespace::{namespace_key, namespace_name_key, namespace_prefix};
     pub use super::nexus_endpoint::{nexus_endpoint_key, nexus_endpoint_name_key};
@@ -264,6 +266,8 @@ pub enum Record {
     NexusRun(Box<NexusRun>),
     /// The input of such a run.
     NexusInput(Proto<Payload>),
+    /// An encoded part of a run or an activity; see [`large_part`].
+    LargePart(Bytes),
 }
 
 impl Record {
@@ -300,6 +304,7 @@ impl Record {
             | Self::ActivityRun(_)
             | Self::NexusRun(_)
             | Self::NexusInput(_)
+            | Self::LargePart(_)
             | Self::Schedule(_)
             | Self::ScheduleProgress(_)
             | Self::BatchJob(_)

@@ -11,6 +11,7 @@ mod described;
 mod external_payloads;
 mod fairness;
 mod heavy;
+mod large_parts;
 mod limits;
 mod long_history;
 pub(crate) mod memory;

@@ -269,6 +269,7 @@ fn record_kind(record: &Record) -> &'static str {
         Record::Run(_) => "run",
         Record::NexusRun(_) => "operation run",
         Record::NexusInput(_) => "operation input",
+        Record::LargePart(_) => "large_part",
         Record::ActivityRun(_) => "activity run",
         Record::Schedule(_) => "schedule",
         Record::ScheduleProgress(_) => "schedule_progress",

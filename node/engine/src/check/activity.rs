@@ -24,6 +24,7 @@ pub(super) fn check(
     report.require(run.outcome.is_some() == run.closed_at.is_some(), || {
         format!("{}: only a closed activity has an outcome", name())
     });
+    super::large_part::check(tables, &run.run, report)?;
     let activity = read::activity::attempts(tables, run)?;
     if run.quarantined.is_empty() {
         let (totals, may_wait) = (activity.added.callbacks, run.closed_at.is_none());

@@ -21,6 +21,7 @@ pub(super) fn check(tables: &dyn Tables, run: &Run, report: &mut Report) -> Resu
         || format!("{}: its status and its pause differ", name()),
     );
     check_counts(tables, run, report)?;
+    super::large_part::check(tables, &run.run, report)?;
     if !run.quarantined.is_empty() {
         // A quarantined run stays as the panic left it. Its tasks and due times are dropped when they
         // come up.

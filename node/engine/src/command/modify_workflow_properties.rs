@@ -5,6 +5,7 @@ use crate::event::Attributes;
 use crate::execution::Execution;
 use crate::proto::Proto;
 use crate::search_attribute::removes_attribute;
+use crate::tables::large_part::MEMO;
 use prost::Message;
 use steadfast_proto::temporal::command::v1::ModifyWorkflowPropertiesCommandAttributes;
 use steadfast_proto::temporal::enums::v1::WorkflowTaskFailedCause as Cause;
@@ -25,6 +26,8 @@ pub(super) fn apply(
         let text = "UpsertedMemo.Fields is not set on ModifyWorkflowPropertiesCommand.";
         return Err(CommandError::bad(cause, text));
     }
+    let run = execution.run.run.clone();
+    MEMO.bring_back(execution.set, &run, &mut execution.run)?;
     let stored = &mut execution.run.memo;
     let mut size = completion.memo_bytes.unwrap_or_else(|| {
         stored

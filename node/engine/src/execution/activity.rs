@@ -50,6 +50,7 @@ use crate::owner::Owner;
 use crate::proto::Proto;
 use crate::reply::Fault;
 use crate::rules::Rule;
+use crate::tables::large_part::HEARTBEAT_DETAILS;
 use crate::tables::{Activity, ActivityFields, ActivityState, Record, keys, wrong_record};
 use crate::time::{Span, Timestamp};
 use steadfast_planted::{Bug, planted};
@@ -344,7 +345,7 @@ pub(crate) fn heartbeat<'tables>(
 ) {
     let set = owner.set_mut();
     set.record_transition(&table::HEARTBEAT, activity.state.name());
-    activity.heartbeat_details = details.cloned().map(Proto);
+    HEARTBEAT_DETAILS.replace(&mut activity, details.cloned());
     activity.heartbeat_at = set.now;
     if set.follows(Rule::LastHeartbeatOfAnyAttempt) {
         activity.added.last_heartbeat_at = set.now.0;
@@ -396,7 +397,7 @@ fn restore_options_of_reset<'tables>(
 }
 
 fn forget_heartbeat<'tables>(owner: &impl Owner<'tables>, activity: &mut Activity) {
-    activity.heartbeat_details = None;
+    HEARTBEAT_DETAILS.replace(activity, None);
     if owner.set().follows(Rule::OperatedActivityTimes) {
         activity.added.last_heartbeat_at = 0;
     }

@@ -10,6 +10,7 @@ use crate::reply::Fault;
 use crate::retry;
 use crate::routing::inheritance::{Heir, inherit};
 use crate::rules::Rule;
+use crate::tables::large_part::LAST_RESULT;
 use crate::tables::{Record, WriteSet, keys};
 use crate::time::{Span, Timestamp};
 use steadfast_proto::temporal::common::v1::Payloads;
@@ -112,11 +113,7 @@ impl Execution<'_, '_> {
         failure: Failure,
     ) -> Result<(RetryState, Option<NextRun>), Fault> {
         let expires_at = self.run.times.execution_expires_at;
-        let result = self
-            .run
-            .last_completion_result
-            .as_ref()
-            .map(|result| result.0.clone());
+        let result = LAST_RESULT.read(self.set, &self.run.run, &self.run)?;
         let state = match self.run.retry.as_ref() {
             None => RetryState::RetryPolicyNotSet,
             Some(_) if self.run.added.chain_canceled_by.is_some() => RetryState::CancelRequested,

@@ -5,9 +5,9 @@ use crate::execution::activity::{self, FoundActivity};
 use crate::id::{QueueKey, RunRef};
 use crate::mutation::ActivityTarget;
 use crate::owner::Owner;
-use crate::proto::Proto;
 use crate::reply::{Fault, Refusal, Reply, Stop};
 use crate::rules::Rule;
+use crate::tables::large_part::HEARTBEAT_DETAILS;
 use crate::tables::{Tables, WriteSet};
 use prost::Message;
 use steadfast_proto::temporal::failure::v1::failure::FailureInfo;
@@ -49,7 +49,7 @@ impl Handler for RespondActivityTaskFailed<'_> {
         }
         let (mut owner, mut activity) = (found.owner, found.activity);
         if let Some(details) = heartbeat {
-            activity.heartbeat_details = Some(Proto(details.clone()));
+            HEARTBEAT_DETAILS.replace(&mut activity, Some(details.clone()));
             if owner.set().follows(Rule::HeartbeatWithFailure) {
                 activity.added.last_heartbeat_at = owner.set().now.0;
             }

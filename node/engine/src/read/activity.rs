@@ -128,7 +128,8 @@ pub fn outcome(run: &ActivityRun) -> Option<ActivityExecutionOutcome> {
     run.outcome.as_ref().map(|outcome| outcome.0.clone())
 }
 
-/// The description of an activity, with heartbeat details and last failure.
+/// The description of an activity, with its last failure. The caller reads the large parts that it
+/// needs.
 #[must_use]
 pub fn execution_info(run: &ActivityRun, activity: &Activity) -> ActivityExecutionInfo {
     let scheduled = &activity.scheduled;
@@ -161,10 +162,7 @@ pub fn execution_info(run: &ActivityRun, activity: &Activity) -> ActivityExecuti
         start_to_close_timeout: Some(activity.start_to_close.to_proto()),
         heartbeat_timeout: Some(activity.heartbeat.to_proto()),
         retry_policy: scheduled.retry_policy.clone(),
-        heartbeat_details: activity
-            .heartbeat_details
-            .as_ref()
-            .map(|details| details.0.clone()),
+        heartbeat_details: None,
         last_heartbeat_time: set(Timestamp(activity.added.last_heartbeat_at)),
         last_started_time: set(Timestamp(activity.added.last_started_at)),
         attempt: activity.attempt,
@@ -186,7 +184,7 @@ pub fn execution_info(run: &ActivityRun, activity: &Activity) -> ActivityExecuti
         priority: scheduled.priority.clone(),
         state_transition_count: run.state_transitions,
         search_attributes: Some(search_attributes(run)),
-        header: scheduled.header.clone(),
+        header: None,
         user_metadata: run.user_metadata.as_ref().map(|given| given.0.clone()),
         canceled_reason: run
             .end_request

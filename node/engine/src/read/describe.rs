@@ -7,6 +7,7 @@ use crate::reply::Fault;
 use crate::tables::keys::{
     activity_prefix, child_prefix, prefix_end, request_of_key, request_prefix,
 };
+use crate::tables::large_part::{HEARTBEAT_DETAILS, MEMO, USER_METADATA};
 use crate::tables::{
     Activity, ActivityState, Child, Namespace, PauseFields, Record, Records, Run, Tables,
     WorkflowTaskPhase,
@@ -38,7 +39,7 @@ pub const YEAR_ONE: prost_types::Timestamp = prost_types::Timestamp {
 const ALL: usize = usize::MAX;
 /// Limits the bytes of the pending activities that a description shows with their details. Temporal
 /// terminates a workflow whose state is larger.
-const DETAILS_BYTES_MAX: usize = 8 * 1024 * 1024;
+const DETAILS_BYTES_MAX: u64 = 8 * 1024 * 1024;
 const DETAILS_LEFT_OUT: &str = "(details left out: the description exceeds the limit of 8 MiB)";
 
 /// Returns the answer to DescribeWorkflowExecution.
@@ -54,7 +55,7 @@ pub fn workflow_execution(
         Some(_) => crate::callback::describe::of_workflow(tables, &run.run)?,
         None => Vec::new(),
     };
-    let mut info = execution_info(run);
+    let mut info = execution_info(tables, run)?;
     info.auto_reset_points = Some(crate::execution::reset_points(run));
     info.priority = run.priority.as_ref().map(|priority| priority.0.clone());
     crate::routing::describe::fill(run, &mut info);
@@ -71,7 +72,7 @@ pub fn workflow_execution(
         .as_ref()
         .map(|close| close.at.since(run.times.execution_at).to_proto());
     Ok(wire::DescribeWorkflowExecutionResponse {
-        execution_config: Some(execution_config(run)),
+        execution_config: Some(execution_config(tables, run)?),
         workflow_execution_info: Some(info),
         pending_activities,
         pending_children,
@@ -93,10 +94,11 @@ fn pending_activities(
     for found in Records::under(tables, &activity_prefix(&run.run)) {
         let activity = StoredActivity::new(found?.1)?;
         let mut info = pending_activity(&activity);
-        bytes += info.encoded_len();
-        if bytes > DETAILS_BYTES_MAX {
+        bytes += info.encoded_len() as u64 + HEARTBEAT_DETAILS.bytes(&activity);
+        if bytes <= DETAILS_BYTES_MAX {
+            info.heartbeat_details = HEARTBEAT_DETAILS.read(tables, &run.run, &activity)?;
+        } else {
             info = workflow::PendingActivityInfo {
-                heartbeat_details: None,
                 last_failure: None,
                 last_worker_identity: DETAILS_LEFT_OUT.to_owned(),
                 priority: None,
@@ -136,25 +138,22 @@ fn pending_children(
 }
 
 /// Returns the part of a run's description that lists show, too. The caller adds the counters.
-#[must_use]
-pub fn execution_info(run: &Run) -> workflow::WorkflowExecutionInfo {
+pub fn execution_info(
+    tables: &dyn Tables,
+    run: &Run,
+) -> Result<workflow::WorkflowExecutionInfo, Fault> {
     let execution = execution(&run.run.id, &run.run_id);
     let root = run.parent.as_ref().map_or_else(
         || execution.clone(),
         |parent| self::execution(&parent.root.0, &parent.root.1),
     );
-    let fields: BTreeMap<_, _> = run
-        .memo
-        .iter()
-        .map(|(name, value)| (name.clone(), value.0.clone()))
-        .collect();
     let mut indexed_fields: BTreeMap<_, _> = run
         .search_attributes
         .iter()
         .map(|(name, value)| (name.clone(), value.0.clone()))
         .collect();
     quarantine::describe(&run.quarantined, &mut indexed_fields);
-    workflow::WorkflowExecutionInfo {
+    Ok(workflow::WorkflowExecutionInfo {
         execution: Some(execution),
         r#type: Some(common::WorkflowType {
             name: run.workflow_type.clone(),
@@ -168,12 +167,12 @@ pub fn execution_info(run: &Run) -> workflow::WorkflowExecutionInfo {
             .map(|parent| self::execution(&parent.run.id, &parent.run_id)),
         execution_time: Some(run.times.execution_at.to_proto()),
         // Clients read these maps without checking whether they are present.
-        memo: Some(common::Memo { fields }),
+        memo: Some(MEMO.read(tables, &run.run, run)?.unwrap_or_default()),
         search_attributes: Some(common::SearchAttributes { indexed_fields }),
         task_queue: run.task_queue.clone(),
         root_execution: Some(root),
         ..Default::default()
-    }
+    })
 }
 
 /// Returns the version of the worker that last completed a workflow task, if the worker named one.
@@ -198,12 +197,15 @@ fn execution(workflow_id: &str, run_id: &str) -> common::WorkflowExecution {
     }
 }
 
-fn execution_config(run: &Run) -> workflow::WorkflowExecutionConfig {
+fn execution_config(
+    tables: &dyn Tables,
+    run: &Run,
+) -> Result<workflow::WorkflowExecutionConfig, Fault> {
     // A time-out of zero is shown only if the started event has it.
     let shown =
         |timeout: Span, zero: bool| (zero || !timeout.is_zero()).then(|| timeout.to_proto());
     let (times, added) = (&run.times, &run.added);
-    workflow::WorkflowExecutionConfig {
+    Ok(workflow::WorkflowExecutionConfig {
         task_queue: Some(TaskQueue {
             name: run.task_queue.clone(),
             kind: TaskQueueKind::Normal.into(),
@@ -212,11 +214,8 @@ fn execution_config(run: &Run) -> workflow::WorkflowExecutionConfig {
         workflow_execution_timeout: shown(times.execution_timeout, added.zero_execution_timeout),
         workflow_run_timeout: shown(times.run_timeout, added.zero_run_timeout),
         default_workflow_task_timeout: Some(times.task_timeout.to_proto()),
-        user_metadata: run
-            .user_metadata
-            .as_ref()
-            .map(|metadata| metadata.0.clone()),
-    }
+        user_metadata: USER_METADATA.read(tables, &run.run, run)?,
+    })
 }
 
 fn pending_workflow_task(run: &Run) -> Option<workflow::PendingWorkflowTaskInfo> {
@@ -295,10 +294,6 @@ fn pending_activity(activity: &Activity) -> workflow::PendingActivityInfo {
         activity_id: scheduled.activity_id.clone(),
         activity_type: scheduled.activity_type.clone(),
         state: pending_state(activity).into(),
-        heartbeat_details: activity
-            .heartbeat_details
-            .as_ref()
-            .map(|details| details.0.clone()),
         last_heartbeat_time: timestamp_if_set(
             activity
                 .heartbeat_at

@@ -266,7 +266,9 @@ impl Candidate<'_> {
         let Some(run) = self.run()? else {
             return Ok(None);
         };
-        let mut info = describe::execution_info(run);
+        let mut info = describe::execution_info(self.tables, run)?;
+        self.work
+            .spend(run.added.parts_apart.values().sum::<u64>() / 256);
         let row = self.row();
         if let Some(closed_at) = row.closed_at {
             info.history_length = row.history_length;

@@ -39,7 +39,8 @@ pub enum ActivityState {
 pub struct Activity {
     /// 0 for a standalone activity.
     pub scheduled_event_id: i64,
-    /// Attributes of the scheduled event, with time-outs and retry policy filled in.
+    /// Attributes of the scheduled event, with time-outs and retry policy filled in. Input and header
+    /// are [large parts](super::large_part).
     pub scheduled: Proto<ActivityTaskScheduledEventAttributes>,
     pub state: ActivityState,
     /// Number of the attempt, from 1.
@@ -58,7 +59,7 @@ pub struct Activity {
     pub start_to_close: Span,
     /// Heartbeat; zero when none.
     pub heartbeat: Span,
-    /// Details of the last heartbeat.
+    /// Details of the last heartbeat; a large part.
     pub heartbeat_details: Option<Proto<common::Payloads>>,
     /// Time of the last heartbeat of this attempt; zero if there was none.
     pub heartbeat_at: Timestamp,
@@ -144,6 +145,9 @@ pub struct ActivityFields {
     /// The version of the last poller that started an attempt.
     #[prost(message, optional, tag = "26")]
     pub last_version: Option<VersionId>,
+    /// See [`large_part`](super::large_part).
+    #[prost(btree_map = "uint32, uint64", tag = "60")]
+    pub parts_apart: super::large_part::PartSizes,
 }
 
 /// The pause of an activity or a workflow. Tags must never be reused.

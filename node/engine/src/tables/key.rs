@@ -30,6 +30,7 @@ pub(crate) mod run_family {
     pub(crate) const UPDATE_CALLBACKS: u8 = 21;
     pub(crate) const NEXUS_OPERATION: u8 = 16;
     pub(crate) const NEXUS_INPUT: u8 = 19;
+    pub(crate) const LARGE_PART: u8 = 22;
 }
 
 /// Key families of the indexes.

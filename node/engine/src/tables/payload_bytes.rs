@@ -26,7 +26,9 @@ impl Activity {
     /// Returns the bytes of the parts that can be large.
     #[must_use]
     pub fn payload_bytes(&self) -> usize {
-        self.scheduled.encoded_len() + bytes_of(self.heartbeat_details.as_deref())
+        self.scheduled.encoded_len()
+            + bytes_of(self.heartbeat_details.as_deref())
+            + bytes_of(self.last_failure.as_deref())
     }
 }
 
@@ -48,6 +50,10 @@ impl Record {
             progress.payload_bytes()
         } else if let Self::Message(message) = self {
             message.payload_bytes()
+        } else if let Self::LargePart(encoded) = self {
+            encoded.len()
+        } else if let Self::HistoryBatch(batch) = self {
+            batch.events.len()
         } else {
             0
         };

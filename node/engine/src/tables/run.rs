@@ -41,10 +41,11 @@ pub struct Run {
     pub cron_schedule: String,
     /// Parent; `None` for a root.
     pub parent: Option<ParentRef>,
+    /// A [large part](super::large_part).
     pub memo: BTreeMap<String, Proto<common::Payload>>,
     /// Search attributes, each with its type in the payload's metadata.
     pub search_attributes: BTreeMap<String, Proto<common::Payload>>,
-    /// Static summary and details.
+    /// Static summary and details; a large part.
     pub user_metadata: Option<Proto<UserMetadata>>,
     pub priority: Option<Proto<common::Priority>>,
 
@@ -103,9 +104,9 @@ pub struct Run {
     pub close_attempted: bool,
     /// The first workflow task is not scheduled yet, because its back-off is not over.
     pub first_task_pending: bool,
-    /// Result of the previous run in a chain (cron), for the next.
+    /// Result of the previous run in a chain (cron), for the next; a large part.
     pub last_completion_result: Option<Proto<common::Payloads>>,
-    /// Failure of the previous run in a chain, for the next.
+    /// Failure of the previous run in a chain, for the next; a large part.
     pub continued_failure: Option<Proto<Failure>>,
     /// Why the run is quarantined; empty if it is not. See [`crate::quarantine`].
     pub quarantined: String,
@@ -187,6 +188,9 @@ pub struct RunFields {
     /// The version whose list holds the workflow task, or held the last one.
     #[prost(message, optional, tag = "26")]
     pub queued_for: Option<VersionId>,
+    /// See [`large_part`](super::large_part).
+    #[prost(btree_map = "uint32, uint64", tag = "60")]
+    pub parts_apart: super::large_part::PartSizes,
 }
 
 /// Answer to the last accepted completion of a workflow task.

@@ -2,6 +2,7 @@
 //! the mutation ends.
 
 use super::capacity::{Capacity, Excess, RECORDS_FULL};
+use super::large_part::{self, LARGE_BYTES};
 use super::{Config, Due, DueKind, Key, Meta, Namespace, Record, Run, Tables, keys};
 use crate::budget::{Budget, MUTATION_STEPS};
 use crate::effect::Effect;
@@ -18,8 +19,6 @@ use std::sync::{Arc, LazyLock};
 /// Records to write (`Some`) and to delete (`None`), by key.
 pub type Changes = BTreeMap<Key, Option<Arc<Record>>>;
 
-/// The storage caches no record of this many bytes, so each read decodes it again.
-const LARGE_BYTES: u64 = 4 * 1024;
 /// Limits the large runs that a mutation keeps after it has read them.
 const LARGE_RUNS_MAX: usize = 8;
 
@@ -243,7 +242,11 @@ impl<'tables> WriteSet<'tables> {
         Ok(Some(record))
     }
 
-    pub fn put(&mut self, key: Key, record: Record) {
+    /// Stores a record. Its large parts get records of their own.
+    pub fn put(&mut self, key: Key, mut record: Record) {
+        if self.follows(Rule::LargePartsApart) {
+            large_part::store_apart(self, &key, &mut record);
+        }
         self.change(key, Some(Arc::new(record)));
     }
 

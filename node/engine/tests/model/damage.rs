@@ -7,12 +7,13 @@ use steadfast_engine::check::check_state;
 use steadfast_engine::id::RunRef;
 use steadfast_engine::tables::{Key, MessageBody, Record, keys, run_prefix};
 
-const FAMILIES: [&str; 8] = [
+const FAMILIES: [&str; 9] = [
     "Activity",
     "ActivityById",
     "Child",
     "Due",
     "HistoryBatch",
+    "LargePart",
     "QueueTask",
     "Run",
     "Visibility",
@@ -67,6 +68,7 @@ fn family_of_open_run(memory: &Memory, key: &Key, record: &Record) -> Option<&'s
         Record::ActivityById(_) => of_open.then_some("ActivityById"),
         Record::Due(due) => is_open(&due.run).then_some("Due"),
         Record::HistoryBatch(_) => owner.map(|_| "HistoryBatch"),
+        Record::LargePart(_) => owner.map(|_| "LargePart"),
         Record::QueueTask(task) => is_open(&task.run).then_some("QueueTask"),
         Record::Run(_) => Some("Run"),
         Record::Visibility(_) => Some("Visibility"),

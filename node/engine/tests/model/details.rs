@@ -40,10 +40,13 @@ impl Walk {
                 poller.worker.build_id = "1".into()
             }
             Mutation::RecordActivityTaskHeartbeat { request, .. } if self.chance(50) => {
-                request.details = payloads("1");
+                request.details = self.small_or_large();
             }
             Mutation::RespondActivityTaskFailed { request, .. } if self.chance(30) => {
-                request.last_heartbeat_details = payloads("2");
+                request.last_heartbeat_details = self.small_or_large();
+            }
+            Mutation::StartActivityExecution(request) if self.chance(30) => {
+                request.input = self.small_or_large();
             }
             Mutation::UpdateTaskQueueConfig(request) if self.chance(80) => {
                 request.update_queue_rate_limit = Some(RateLimitUpdate {
@@ -57,6 +60,17 @@ impl Walk {
             }
             _ => {}
         }
+    }
+
+    /// Returns payloads of which every second one needs a record of its own.
+    fn small_or_large(&mut self) -> Option<Payloads> {
+        payloads(&"1".repeat(if self.chance(50) { 1 } else { 4_096 }))
+    }
+
+    fn memo(&mut self) -> Option<Memo> {
+        let values = self.small_or_large()?.payloads.into_iter();
+        let fields = values.map(|value| ("note".to_owned(), value)).collect();
+        Some(Memo { fields })
     }
 
     fn fairness_key(&mut self) -> String {
@@ -93,6 +107,10 @@ impl Walk {
                     ..Default::default()
                 });
             }
+            7 => {
+                (request.memo, request.last_completion_result) =
+                    (self.memo(), self.small_or_large())
+            }
             _ => {}
         }
     }
@@ -106,6 +124,17 @@ impl Walk {
             request.binary_checksum = format!("checksum-{}", self.draw(3));
         }
         let commands = &mut request.commands;
+        for command in commands.iter_mut() {
+            match &mut command.attributes {
+                Some(Attributes::ScheduleActivityTaskCommandAttributes(it)) if self.chance(10) => {
+                    it.input = self.small_or_large();
+                }
+                Some(Attributes::ModifyWorkflowPropertiesCommandAttributes(it)) => {
+                    it.upserted_memo = self.memo();
+                }
+                _ => {}
+            }
+        }
         let first = commands.first().map(Command::command_type);
         if let Some(timer_id) = self.fired_timer(token) {
             commands.insert(0, cancel_timer(timer_id));

@@ -11,7 +11,7 @@ use steadfast_engine::id::NamespaceNumber;
 use steadfast_engine::mutation::ActivityTarget;
 use steadfast_engine::proto::Proto;
 use steadfast_engine::time::Span;
-use steadfast_engine::{Effect, Mutation, Record, Reply, read};
+use steadfast_engine::{ENGINE_VERSION, Effect, Mutation, Record, Reply, read};
 use steadfast_proto::temporal::enums::v1::EventType;
 use steadfast_proto::temporal::workflowservice::v1::RecordActivityTaskHeartbeatRequest;
 
@@ -259,7 +259,14 @@ fn a_task_with_9001_timers_fails_and_names_the_limit() {
 
 #[test]
 fn a_run_with_large_heartbeats_has_a_small_description_and_is_deleted_a_budget_at_a_time() {
-    let mut world = World::without_checks();
+    // Only older rules keep the details in the record of their activity.
+    for (version, is_inline) in [(3, true), (ENGINE_VERSION, false)] {
+        describe_and_delete_large_heartbeats(version, is_inline);
+    }
+}
+
+fn describe_and_delete_large_heartbeats(version: u32, is_inline: bool) {
+    let mut world = World::of_engine_version(version).unchecked();
     world.start();
     world.decide("q", (0..70).map(activity).collect());
     let request = Proto(RecordActivityTaskHeartbeatRequest {
@@ -272,6 +279,7 @@ fn a_run_with_large_heartbeats_has_a_small_description_and_is_deleted_a_budget_a
             .call(Mutation::RecordActivityTaskHeartbeat { target, request })
             .unwrap();
     }
+    world.raise(ENGINE_VERSION);
     let run = world.newest("main");
     let described = read::describe::workflow_execution(&world.memory, &run, String::new());
     let shown = described.unwrap().pending_activities;
@@ -285,7 +293,7 @@ fn a_run_with_large_heartbeats_has_a_small_description_and_is_deleted_a_budget_a
     }
     let deleted = world.call(Mutation::DeleteWorkflowExecution(target("main")));
     // Only the record of an activity tells where its due items are.
-    assert_eq!(deleted, Ok(Reply::Deleting { more: true }));
+    assert_eq!(deleted, Ok(Reply::Deleting { more: is_inline }));
     let mut most_read = world.cost.read_bytes;
     while world.next_due().is_some() {
         assert!(

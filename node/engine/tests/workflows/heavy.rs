@@ -30,6 +30,10 @@ impl World {
             .unwrap();
     }
 
+    pub(crate) fn raise(&mut self, version: u32) {
+        self.call(Mutation::RaiseEngineVersion(version)).unwrap();
+    }
+
     fn pause_activity(&mut self, id: &str) {
         let pause = Mutation::OperateActivities {
             selection: ActivitySelection::Workflow {
@@ -102,9 +106,7 @@ fn activities_that_older_rules_paused_stay_listed_until_the_last_one_ends() {
     world.decide("q", (0..3).map(activity).collect());
     world.pause_activity("0");
     world.pause_activity("1");
-    world
-        .call(Mutation::RaiseEngineVersion(ENGINE_VERSION))
-        .unwrap();
+    world.raise(ENGINE_VERSION);
     world.pause_activity("2");
     for (id, is_listed) in [("0", true), ("2", true), ("1", false)] {
         world.complete_by_id(id);
@@ -114,7 +116,8 @@ fn activities_that_older_rules_paused_stay_listed_until_the_last_one_ends() {
 
 #[test]
 fn a_round_takes_all_small_items_but_few_large_or_long_ones() {
-    let mut world = World::without_checks();
+    // Newer rules keep the memo out of the run's record.
+    let mut world = World::of_engine_version(3).unchecked();
     world.start_id("small");
     world.decide("q", vec![timer("t", 1)]);
     world.start_with_large_memo("large");

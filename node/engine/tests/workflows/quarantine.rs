@@ -143,7 +143,7 @@ fn a_released_run_gets_its_timers_tasks_and_messages() {
         let shown = |world: &World| {
             format!(
                 "{:?}",
-                read::describe::execution_info(&world.newest("main"))
+                read::describe::execution_info(&world.memory, &world.newest("main"))
             )
         };
         assert!(shown(&world).contains("cause=a bug"));

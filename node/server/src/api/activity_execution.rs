@@ -9,6 +9,7 @@ use crate::shard::{Class, View};
 use steadfast_engine::callback;
 use steadfast_engine::id::RunRef;
 use steadfast_engine::read::activity::{self, StoredActivityRun};
+use steadfast_engine::tables::large_part::{HEADER, HEARTBEAT_DETAILS, INPUT};
 use steadfast_engine::{Mutation, Reply};
 use steadfast_proto::temporal::common::v1::{Link, link};
 use steadfast_proto::temporal::workflowservice::v1 as wire;
@@ -101,15 +102,17 @@ pub(crate) async fn describe_activity_execution(
     }
     let attempts = activity::attempts(&view, &run).map_err(to_status)?;
     let mut info = activity::execution_info(&run, &attempts);
-    if !request.include_heartbeat_details {
-        info.heartbeat_details = None;
+    info.header = HEADER.read(&view, &run.run, &attempts).map_err(to_status)?;
+    if request.include_heartbeat_details {
+        let details = HEARTBEAT_DETAILS.read(&view, &run.run, &attempts);
+        info.heartbeat_details = details.map_err(to_status)?;
     }
     if !request.include_last_failure {
         info.last_failure = None;
     }
     let input = request
         .include_input
-        .then(|| attempts.scheduled.input.clone());
+        .then(|| INPUT.read(&view, &run.run, &attempts));
     let mut callbacks = match attempts.added.callbacks {
         Some(_) => callback::describe::of_activity(&view, &run.run).map_err(to_status)?,
         None => Vec::new(),
@@ -128,7 +131,7 @@ pub(crate) async fn describe_activity_execution(
     Ok(wire::DescribeActivityExecutionResponse {
         run_id: run.run_id.clone(),
         info: Some(info),
-        input: input.flatten(),
+        input: input.transpose().map_err(to_status)?.flatten(),
         outcome: outcome.flatten(),
         long_poll_token: token::activity(&token),
         callbacks,

@@ -10,6 +10,7 @@ use steadfast_engine::effect::{AssignedActivityTask, AssignedWorkflowTask};
 use steadfast_engine::id::{ExecutionKind, QueueKey, RunRef, TaskKind};
 use steadfast_engine::read::history::{self, PAGE_BATCHES_MAX};
 use steadfast_engine::read::{StoredRun, namespace, queue, run, target};
+use steadfast_engine::tables::large_part::{HEADER, HEARTBEAT_DETAILS, INPUT};
 use steadfast_proto::temporal::common::v1 as common;
 use steadfast_proto::temporal::enums::v1::TaskQueueKind;
 use steadfast_proto::temporal::query::v1::WorkflowQuery;
@@ -194,6 +195,7 @@ pub(crate) fn activity_task(
     };
     let cluster = ClusterDigest::of(tables).map_err(to_status)?;
     let scheduled = &activity.scheduled;
+    let details = HEARTBEAT_DETAILS.read(tables, reference, &activity);
     let workflow_priority = run
         .as_ref()
         .and_then(|run| run.priority.as_ref())
@@ -213,12 +215,13 @@ pub(crate) fn activity_task(
         } else {
             String::new()
         },
-        header: scheduled.header.clone(),
-        input: scheduled.input.clone(),
-        heartbeat_details: activity
-            .heartbeat_details
-            .as_ref()
-            .map(|details| details.0.clone()),
+        header: HEADER
+            .read(tables, reference, &activity)
+            .map_err(to_status)?,
+        input: INPUT
+            .read(tables, reference, &activity)
+            .map_err(to_status)?,
+        heartbeat_details: details.map_err(to_status)?,
         scheduled_time: Some(task.scheduled_at.to_proto()),
         current_attempt_scheduled_time: Some(task.attempt_scheduled_at.to_proto()),
         started_time: Some(task.started_at.to_proto()),

@@ -49,6 +49,7 @@ impl state::Record for StateRecord {
             Record::BufferedEvent(event) => 256 + event.event.len(),
             Record::Run(run) => 2_048 + run.payload_bytes(),
             Record::NexusRun(run) => 2_048 + run.payload_bytes(),
+            Record::LargePart(encoded) => 256 + encoded.len(),
             Record::NexusInput(input) => 256 + input.data.len(),
             Record::ActivityRun(run) => {
                 let outcome = run.outcome.as_ref();

@@ -8,6 +8,7 @@ use crate::proto::Proto;
 use crate::reply::Fault;
 use crate::retry;
 use crate::rules::Rule;
+use crate::tables::large_part::HEARTBEAT_DETAILS;
 use crate::tables::{Activity, ActivityState};
 use crate::time::{Span, Timestamp};
 use crate::transition::Transition;
@@ -81,12 +82,17 @@ pub(crate) fn cancel<'tables>(
 }
 
 /// Adds the last heartbeat to a time-out, and the last failure of earlier attempts as its cause.
-pub(super) fn with_attempts(activity: &Activity, mut failure: Failure) -> Failure {
+pub(super) fn with_attempts<'tables>(
+    owner: &impl Owner<'tables>,
+    activity: &Activity,
+    mut failure: Failure,
+) -> Result<Failure, Fault> {
     if let Some(FailureInfo::TimeoutFailureInfo(info)) = &mut failure.failure_info {
-        info.last_heartbeat_details = activity.heartbeat_details.clone().map(|details| details.0);
+        info.last_heartbeat_details =
+            HEARTBEAT_DETAILS.read(owner.set(), owner.reference(), activity)?;
     }
     failure.cause = activity.last_failure.clone().map(|last| Box::new(last.0));
-    failure
+    Ok(failure)
 }
 
 /// Ends an activity as timed out.

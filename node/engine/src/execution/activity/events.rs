@@ -9,7 +9,7 @@ use crate::execution::{Execution, poll_request_id};
 use crate::id::RunRef;
 use crate::owner::{ActivityEnd, Owner};
 use crate::reply::Fault;
-use crate::tables::{Activity, ActivityState, WriteSet, keys};
+use crate::tables::{Activity, ActivityState, WriteSet, keys, large_part};
 use steadfast_proto::temporal::common::v1::Priority;
 use steadfast_proto::temporal::history::v1::{
     ActivityTaskCanceledEventAttributes, ActivityTaskCompletedEventAttributes,
@@ -169,9 +169,7 @@ fn add_started(
 /// Removes an activity's records.
 fn forget(execution: &mut Execution<'_, '_>, activity: &Activity) {
     let run = &execution.run.run;
-    execution
-        .set
-        .delete(keys::activity_key(run, activity.scheduled_event_id));
+    large_part::delete_holder(execution.set, run, activity);
     execution.set.delete(keys::activity_by_id_key(
         run,
         &activity.scheduled.activity_id,

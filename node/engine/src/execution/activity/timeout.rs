@@ -214,7 +214,7 @@ pub(crate) fn fire<'tables>(
             if *attempt == activity.attempt =>
         {
             let failure =
-                ending::with_attempts(&activity, failure_of(TimeoutType::ScheduleToStart));
+                ending::with_attempts(owner, &activity, failure_of(TimeoutType::ScheduleToStart))?;
             ending::time_out(owner, &mut activity, failure, RetryState::Timeout)?;
         }
         (DueKind::ActivityScheduleToClose { .. }, _) => {
@@ -254,7 +254,7 @@ fn time_out_all_attempts<'tables>(
     } else {
         (no_time_left(), RetryState::Timeout)
     };
-    let failure = ending::with_attempts(activity, failure);
+    let failure = ending::with_attempts(owner, activity, failure)?;
     ending::time_out(owner, activity, failure, retry_state)
 }
 
@@ -303,9 +303,9 @@ fn time_out_attempt<'tables>(
         return Ok(());
     };
     let out_of_time = retry_state == RetryState::Timeout;
-    let of_attempt = ending::with_attempts(&activity, failure);
+    let of_attempt = ending::with_attempts(owner, &activity, failure)?;
     let failure = if out_of_time {
-        ending::with_attempts(&activity, no_time_left())
+        ending::with_attempts(owner, &activity, no_time_left())?
     } else {
         of_attempt.clone()
     };

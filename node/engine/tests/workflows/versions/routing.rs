@@ -222,8 +222,8 @@ fn a_completion_that_does_not_end_the_transition_keeps_no_sticky_queue() {
 #[test]
 fn a_change_of_routing_reads_a_large_run_once_and_pauses_for_many() {
     // The most megabytes that one mutation reads.
-    let most_read = |version, runs: usize, activities: usize| {
-        let mut world = World::of_engine_version(version)
+    let most_read = |(written_by, version), runs: usize, activities: usize| {
+        let mut world = World::of_engine_version(written_by)
             .unchecked()
             .with_versions();
         for run in 0..runs {
@@ -231,6 +231,7 @@ fn a_change_of_routing_reads_a_large_run_once_and_pauses_for_many() {
             let commands = (0..activities).map(|id| activity(&id.to_string(), "other", false));
             world.run_task("1", completion("1", PINNED, commands.collect()));
         }
+        world.raise(version);
         world.register("2", TaskKind::Activity, "other");
         world.change_deployment(super::DeploymentChange::SetCurrent(super::choice("2")));
         let mut most = 0;
@@ -241,6 +242,7 @@ fn a_change_of_routing_reads_a_large_run_once_and_pauses_for_many() {
         assert!(world.gets_activity("2", "other") && !world.gets_activity("", "other"));
         most
     };
-    assert_eq!([3, 4].map(|version| most_read(version, 2, 30)), [60, 2]);
-    assert_eq!([3, 4].map(|version| most_read(version, 60, 1)), [60, 25]);
+    let versions = [(3, 3), (3, 4), (4, 4)];
+    assert_eq!(versions.map(|it| most_read(it, 2, 30)), [60, 2, 0]);
+    assert_eq!(versions.map(|it| most_read(it, 60, 1)), [60, 25, 0]);
 }

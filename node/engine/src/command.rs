@@ -11,6 +11,7 @@ mod record_marker;
 mod request_cancel_activity_task;
 mod request_cancel_external_workflow_execution;
 mod request_cancel_nexus_operation;
+mod reserved_queue;
 mod schedule_activity_task;
 mod schedule_nexus_operation;
 mod sequence;

@@ -14,6 +14,7 @@ mod state;
 pub use backlog::UnroutedTasks;
 pub use overrides::{VersionOverride, pin_without_version};
 pub(crate) use overrides::{accept_override, admit};
+pub use state::Postponement;
 pub(crate) use state::{Behavior, CompletingWorker};
 
 use crate::deployment::{QueueRouting, VersionId, has_queue, queue_routing, ramp_hash};

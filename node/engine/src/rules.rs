@@ -190,6 +190,12 @@ rules! {
         "A run counts the payloads that its workers keep in external storage.";
     OperatedStandaloneActivities 4
         "Resets and new options act on a standalone activity as in Temporal 1.32.";
+    MovesPostponeActivities 4
+        "The workflow task that moves a run to another version does not count as waiting time of its activities.";
+    OptionsMovePausedRetry 4
+        "New options change the scheduled time of a workflow's activity that is paused in its back-off.";
+    NoRunsOnReservedQueues 4
+        "A child or continue-as-new cannot name a task queue that begins with `/_sys/`, which no worker can poll.";
 }
 
 impl Meta {

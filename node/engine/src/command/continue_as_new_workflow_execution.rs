@@ -2,6 +2,7 @@
 //! Type, queue and time-outs that the command leaves out come from the run, and so does the priority.
 //! Everything else comes from the command.
 
+use super::reserved_queue::check_not_reserved;
 use super::{CommandError, CommandHead, Completion};
 use crate::event::Attributes;
 use crate::execution::{Closing, Continuation, Execution, TASK_TIMEOUT_MAX};
@@ -183,6 +184,11 @@ fn check(
             "Invalid TaskQueue name on ContinueAsNewWorkflowExecutionCommand: taskQueue length exceeds limit. {context}"
         );
         return Err(CommandError::bad(cause, text));
+    }
+    if execution.set.follows(Rule::NoRunsOnReservedQueues) {
+        let text = "error validating ContinueAsNewWorkflowExecutionCommand TaskQueue";
+        check_not_reserved(&queue_name)
+            .map_err(|why| CommandError::bad(cause, format!("{text}: {why}. {context}")))?;
     }
     for (name, duration) in [
         ("WorkflowRunTimeout", &attributes.workflow_run_timeout),

@@ -1,5 +1,6 @@
 //! SCHEDULE_ACTIVITY_TASK.
 
+use super::reserved_queue::check_not_reserved;
 use super::{CommandError, CommandHead, Completion};
 use crate::event::Attributes;
 use crate::execution::activity::options::{ActivityTimeouts, GivenTimeouts};
@@ -15,9 +16,6 @@ use steadfast_proto::temporal::command::v1::ScheduleActivityTaskCommandAttribute
 use steadfast_proto::temporal::enums::v1::{TaskQueueKind, WorkflowTaskFailedCause as Cause};
 use steadfast_proto::temporal::history::v1::ActivityTaskScheduledEventAttributes;
 use steadfast_proto::temporal::taskqueue::v1::TaskQueue;
-
-/// Prefix of queue names that are reserved for the server.
-const RESERVED_QUEUE_PREFIX: &str = "/_sys/";
 
 /// Writes the event with time-outs and retry policy filled in, and schedules the activity.
 pub(super) fn apply(
@@ -147,12 +145,7 @@ fn check_names(
     if queue.len() > limit {
         return Err("taskQueue length exceeds limit".to_owned());
     }
-    if queue.starts_with(RESERVED_QUEUE_PREFIX) {
-        let prefix = RESERVED_QUEUE_PREFIX;
-        return Err(format!(
-            "task queue name cannot start with reserved prefix {prefix}"
-        ));
-    }
+    check_not_reserved(queue)?;
     if activity_id.is_empty() {
         return Err("activityId is not set".to_owned());
     }

@@ -1,5 +1,6 @@
 //! START_CHILD_WORKFLOW_EXECUTION.
 
+use super::reserved_queue::check_not_reserved;
 use super::target_namespace::target_namespace;
 use super::{CommandError, CommandHead, Completion};
 use crate::cron;
@@ -211,6 +212,17 @@ fn check(
     if u64::try_from(queue).unwrap_or(u64::MAX) > limit {
         let text = "Invalid TaskQueue name on StartChildWorkflowExecutionCommand";
         return Err(bad(format!("{text}: taskQueue length exceeds limit")));
+    }
+    if let Some(queue) = &attributes.task_queue
+        && execution.set.follows(Rule::NoRunsOnReservedQueues)
+    {
+        let text = "invalid TaskQueue on StartChildWorkflowExecutionCommand";
+        let shown = format!(
+            "TaskQueue=name:{:?} kind:TASK_QUEUE_KIND_NORMAL",
+            queue.name
+        );
+        check_not_reserved(&queue.name)
+            .map_err(|why| CommandError::bad(CAUSE, format!("{text}: {why}. {context} {shown}")))?;
     }
     Ok(policy)
 }

@@ -5,9 +5,10 @@ mod search_attributes;
 use super::{Execution, activity};
 use crate::deployment::{self, VersionId};
 use crate::reply::Fault;
-use crate::routing::{self, Behavior, CompletingWorker};
+use crate::routing::{self, Behavior, CompletingWorker, Postponement};
 use crate::rules::Rule;
 use crate::tables::{Key, RoutingTarget, Run, WorkflowTaskKind};
+use crate::time::Span;
 use steadfast_proto::temporal::workflow::v1::VersioningOverride;
 use steadfast_proto::temporal::workflowservice::v1::RespondWorkflowTaskCompletedRequest;
 
@@ -36,13 +37,30 @@ impl Execution<'_, '_> {
         }
     }
 
-    /// Changes the versioning of the open run, and moves its waiting tasks.
-    fn change_versioning(&mut self, change: impl FnOnce(&mut Run)) -> Result<(), Fault> {
+    /// Changes the versioning of the open run, and moves its waiting tasks. `took` is the duration of
+    /// the workflow task that brings the change.
+    fn change_versioning(
+        &mut self,
+        took: Span,
+        change: impl FnOnce(&mut Run),
+    ) -> Result<(), Fault> {
         let (before, was_moving) = (self.run.behavior(), self.run.is_in_transition());
         change(&mut self.run);
         let after = self.run.behavior();
         deployment::set_pinned(self.set, &self.run.run, before.pin(), after.pin());
-        if before.pin() != after.pin() || was_moving != self.run.is_in_transition() {
+        let has_moved = before != after || was_moving && !self.run.is_in_transition();
+        let postpones = has_moved
+            && took > Span::ZERO
+            && self.run.pending_activities > 0
+            && self.set.follows(Rule::MovesPostponeActivities);
+        if postpones {
+            self.run.versioning_mut().postponement = Some(Postponement {
+                by: took.0,
+                from_event_id: 0,
+                end_event_id: self.run.next_event_id,
+            });
+        }
+        if postpones || before.pin() != after.pin() || was_moving != self.run.is_in_transition() {
             let list = self.run.added.queued_for.clone();
             self.route_workflow_task_again(list.as_ref())?;
             activity::route_all_again(self, Key::new())?;
@@ -51,15 +69,16 @@ impl Execution<'_, '_> {
     }
 
     /// Puts the run on the version that has completed its workflow task. `build_id` is the build of
-    /// an unversioned worker.
+    /// an unversioned worker. `took` counts from the time at which the task was scheduled.
     pub(crate) fn note_completing_worker(
         &mut self,
         worker: &CompletingWorker,
         build_id: Option<&str>,
+        took: Span,
     ) -> Result<(), Fault> {
         let is_plain = self.run.has_no_versioning() && *worker == CompletingWorker::default();
         if !is_plain && self.set.follows(Rule::WorkerDeployments) {
-            self.change_versioning(|run| run.take_version_of(worker))?;
+            self.change_versioning(took, |run| run.take_version_of(worker))?;
             if self.run.is_in_transition() {
                 // The next task goes to another version than this worker's.
                 self.run.sticky = None;
@@ -81,7 +100,7 @@ impl Execution<'_, '_> {
             return Ok(());
         }
         let before = self.run.behavior();
-        self.change_versioning(|run| run.added.versioning_override = given)?;
+        self.change_versioning(Span::ZERO, |run| run.added.versioning_override = given)?;
         if self.run.behavior() != before {
             self.run.sticky = None;
             self.write_version_attributes(None)?;

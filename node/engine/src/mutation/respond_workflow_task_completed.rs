@@ -251,7 +251,7 @@ fn complete(
             return Err(task_not_found().into());
         };
         let completed_event_id = execution.add_event(completed_attributes(&task, request, worker));
-        remember_worker(&mut execution, request, worker, completed_event_id)?;
+        remember_worker(&mut execution, request, worker, &task, completed_event_id)?;
         completed_event_id
     };
     let mut completion = Completion::new(&execution, namespace, request, completed_event_id);

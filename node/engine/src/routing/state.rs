@@ -34,6 +34,19 @@ impl Behavior {
     }
 }
 
+/// Time that is added to the wait of some activities. Tags must never be reused.
+#[derive(Clone, Copy, PartialEq, Eq, prost::Message)]
+pub struct Postponement {
+    /// In nanoseconds.
+    #[prost(int64, tag = "1")]
+    pub by: i64,
+    /// The range of the scheduled event ids of the activities.
+    #[prost(int64, tag = "2")]
+    pub from_event_id: i64,
+    #[prost(int64, tag = "3")]
+    pub end_event_id: i64,
+}
+
 /// What a completed workflow task says of its worker.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(crate) struct CompletingWorker {
@@ -161,6 +174,15 @@ impl Run {
 
     pub(crate) fn versioning_mut(&mut self) -> &mut RunVersioning {
         self.added.versioning.get_or_insert_default()
+    }
+
+    /// Removes the postponement of activities that the last move has left to do.
+    pub(crate) fn take_postponement(&mut self) -> Option<Postponement> {
+        let postponement = self.added.versioning.as_mut()?.postponement.take()?;
+        self.added
+            .versioning
+            .take_if(|versioning| **versioning == RunVersioning::default());
+        Some(postponement)
     }
 
     /// Puts the run on the version of the worker that has completed its workflow task.

@@ -1,6 +1,7 @@
 //! What a run knows of the versions of its workers.
 
 use crate::deployment::VersionId;
+use crate::routing::Postponement;
 use steadfast_proto::temporal::enums::v1::{ContinueAsNewVersioningBehavior, VersioningBehavior};
 
 /// A part of [`RunFields`](super::RunFields). Tags must never be reused.
@@ -30,6 +31,9 @@ pub struct RunVersioning {
     /// The previous run knew of this version, and stayed pinned.
     #[prost(message, optional, tag = "8")]
     pub declined: Option<RoutingTarget>,
+    /// The waiting activities whose time-outs are not extended yet after a move.
+    #[prost(message, optional, tag = "9")]
+    pub postponement: Option<Postponement>,
 }
 
 /// A version that the routing of a queue has chosen. Tags must never be reused.

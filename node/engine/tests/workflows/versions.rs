@@ -3,6 +3,7 @@
 
 mod inheritance;
 mod overrides;
+mod postponed;
 mod routing;
 
 use crate::workflows::story::{command, poll, seconds, start_request};

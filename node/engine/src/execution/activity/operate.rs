@@ -255,9 +255,9 @@ fn reschedule<'tables>(
         ActivityState::Started { .. } | ActivityState::Paused => {
             // A reset has ended the back-off of a first attempt.
             let backs_off = activity.state == ActivityState::Paused && activity.attempt > 1;
-            if let Some(at) = retry_at(owner, &activity).filter(|_| backs_off)
-                && is_operated_alone(owner)
-            {
+            let moves =
+                is_operated_alone(owner) || owner.set().follows(Rule::OptionsMovePausedRetry);
+            if let Some(at) = retry_at(owner, &activity).filter(|_| backs_off && moves) {
                 activity.attempt_scheduled_at = at;
             }
             store_with_due_times(owner, activity);

@@ -1,7 +1,7 @@
 //! Gives a waiting activity to a poller of its version, or puts it into that version's list.
 
 use super::super::Execution;
-use super::{Starter, claim, put, queue_of};
+use super::{Starter, claim, put, queue_of, timeout};
 use crate::deployment::VersionId;
 use crate::effect::{AssignedTask, Effect};
 use crate::owner::{AnyOwner, Owner};
@@ -10,7 +10,7 @@ use crate::tables::{
     Activity, ActivityState, DueKind, Key, Record, RoutingTarget, keys, wrong_record,
 };
 use crate::task_queue::{self, NewTask};
-use crate::time::Timestamp;
+use crate::time::{Span, Timestamp};
 use crate::{priority, routing};
 
 /// Limits the activities of a run that one mutation routes again.
@@ -132,8 +132,10 @@ pub(crate) fn claim_for_version(
     Ok(task)
 }
 
-/// Moves the waiting activities of a run from this key on. A due item continues after a slice.
+/// Moves the waiting activities of a run from this key on, and postpones them if the run has moved. A
+/// due item continues after a slice.
 pub(crate) fn route_all_again(execution: &mut Execution<'_, '_>, from: Key) -> Result<(), Fault> {
+    let mut postponement = execution.run.take_postponement();
     if execution.run.pending_activities == 0 {
         return Ok(());
     }
@@ -142,21 +144,48 @@ pub(crate) fn route_all_again(execution: &mut Execution<'_, '_>, from: Key) -> R
         keys::prefix_end(&prefix),
         execution.set.slice(ACTIVITIES_MAX),
     );
+    // The due item of an earlier change may be further ahead.
+    let from = match postponement {
+        Some(it) => from.min(keys::activity_key(&execution.run.run, it.from_event_id)),
+        None => from,
+    };
     let found = execution
         .set
         .scan(&from.max(prefix), &end, most + 1, false)?;
     for (done, (from, record)) in found.into_iter().enumerate() {
         if done == most || done > 0 && execution.set.must_pause() {
             execution.add_due(execution.set.now, DueKind::RouteActivities { from });
+            if postponement.is_some() {
+                execution.run.versioning_mut().postponement = postponement;
+            }
             break;
         }
         let Record::Activity(activity) = &*record else {
             return Err(wrong_record(&record));
         };
-        if matches!(activity.state, ActivityState::Queued { task } if task != 0) {
-            let list = activity.added.queued_for.as_ref();
-            route_again(execution, activity.clone(), list)?;
+        let ActivityState::Queued { task } = activity.state else {
+            continue;
+        };
+        let (mut activity, id) = (activity.clone(), activity.scheduled_event_id);
+        if let Some(it) = &mut postponement
+            && (it.from_event_id..it.end_event_id).contains(&id)
+        {
+            postpone(execution, &mut activity, Span(it.by));
+            it.from_event_id = id + 1;
+        }
+        if task != 0 {
+            let list = activity.added.queued_for.clone();
+            route_again(execution, activity, list.as_ref())?;
         }
     }
     Ok(())
+}
+
+/// Extends the schedule-to-start time-out of a queued activity, which no worker could start meanwhile.
+fn postpone(execution: &mut Execution<'_, '_>, activity: &mut Activity, by: Span) {
+    timeout::disarm_schedule_to_start(execution, activity);
+    let later = activity.attempt_scheduled_at.after(by);
+    activity.attempt_scheduled_at = later.min(execution.set.now);
+    timeout::arm_schedule_to_start(execution, activity);
+    put(execution, Box::new(activity.clone()));
 }

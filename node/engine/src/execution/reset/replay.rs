@@ -231,7 +231,8 @@ impl Execution<'_, '_> {
         let build_id = stamp.map_or("", |stamp| &stamp.build_id);
         let versioned = stamp.is_some_and(|stamp| stamp.use_versioning);
         let worker = CompletingWorker::of_event(completed);
-        self.note_completing_worker(&worker, (!versioned && stamp.is_some()).then_some(build_id))?;
+        let unversioned_build = (!versioned && stamp.is_some()).then_some(build_id);
+        self.note_completing_worker(&worker, unversioned_build, crate::time::Span::ZERO)?;
         let mut version = WorkerVersion {
             build_id: build_id.to_owned(),
             use_versioning: versioned,

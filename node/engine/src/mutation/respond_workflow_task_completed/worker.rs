@@ -56,6 +56,7 @@ pub(super) fn remember_worker(
     execution: &mut Execution<'_, '_>,
     request: &RespondWorkflowTaskCompletedRequest,
     worker: Option<&CompletingWorker>,
+    task: &WorkflowTask,
     completed_event_id: i64,
 ) -> Result<(), Fault> {
     execution.set_sticky(sticky_queue(request));
@@ -75,8 +76,9 @@ pub(super) fn remember_worker(
         version.build_id.clone_from(&options.build_id);
     }
     let unversioned_build = (!version.use_versioning).then_some(stamped_build);
+    let took = execution.set.now.since(task.scheduled_at);
     match worker {
-        Some(worker) => execution.note_completing_worker(worker, unversioned_build)?,
+        Some(worker) => execution.note_completing_worker(worker, unversioned_build, took)?,
         None => execution.note_build_id(unversioned_build),
     }
     execution.set_worker_version(version);

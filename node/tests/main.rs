@@ -18,6 +18,7 @@ mod options;
 mod parsers;
 mod poll_left;
 mod public_paths;
+mod rare_calls;
 mod reads;
 mod schedules;
 mod task_pages;

@@ -12,6 +12,7 @@ mod activity_task;
 pub mod admin;
 mod answer;
 mod api_key;
+mod attempt_sdks;
 mod batch;
 mod call;
 mod client_version;
@@ -136,6 +137,7 @@ pub fn services(shard: Shard) -> impl WorkflowService + OperatorService + Clone 
 #[derive(Debug)]
 pub(crate) struct Api {
     pub(crate) shard: Shard,
+    attempt_sdks: attempt_sdks::AttemptSdks,
 }
 
 /// The states of a namespace in which a request is accepted.
@@ -165,7 +167,10 @@ impl NamespaceFence {
 
 impl Api {
     fn new(shard: Shard) -> Self {
-        Self { shard }
+        Self {
+            shard,
+            attempt_sdks: attempt_sdks::AttemptSdks::default(),
+        }
     }
 
     /// Returns the number of the open namespace that a request names.

@@ -8,6 +8,7 @@ use crate::reply::{Fault, Refusal};
 use crate::tables::keys::run_key;
 use crate::tables::{Activity, ActivityRun, ActivityState, Record, Tables};
 use crate::time::{Span, Timestamp};
+use prost::Message;
 use std::ops::Deref;
 use std::sync::Arc;
 use steadfast_proto::temporal::activity::v1::{
@@ -116,7 +117,7 @@ pub fn list_info(run: &ActivityRun, activity: &Activity) -> ActivityExecutionLis
         search_attributes: Some(search_attributes(run)),
         task_queue: scheduled.task_queue.clone().unwrap_or_default().name,
         state_transition_count: run.closed_at.map_or(0, |_| run.state_transitions),
-        state_size_bytes: 0,
+        state_size_bytes: run.closed_at.map_or(0, |_| state_size(run, activity)),
         execution_duration: execution_duration(run).map(Span::to_proto),
         execution_time: Some(run.execution_at.to_proto()),
     }
@@ -183,6 +184,7 @@ pub fn execution_info(run: &ActivityRun, activity: &Activity) -> ActivityExecuti
         next_attempt_schedule_time: begins_at.map(Timestamp::to_proto),
         priority: scheduled.priority.clone(),
         state_transition_count: run.state_transitions,
+        state_size_bytes: state_size(run, activity),
         search_attributes: Some(search_attributes(run)),
         header: None,
         user_metadata: run.user_metadata.as_ref().map(|given| given.0.clone()),
@@ -198,6 +200,17 @@ pub fn execution_info(run: &ActivityRun, activity: &Activity) -> ActivityExecuti
         execution_time: Some(run.execution_at.to_proto()),
         ..ActivityExecutionInfo::default()
     }
+}
+
+/// Estimates the bytes of an activity's records.
+fn state_size(run: &ActivityRun, activity: &Activity) -> i64 {
+    let apart: u64 = activity.added.parts_apart.values().sum();
+    let inline = activity.payload_bytes()
+        + run.outcome.as_deref().map_or(0, Message::encoded_len)
+        + run.user_metadata.as_deref().map_or(0, Message::encoded_len)
+        + search_attributes(run).encoded_len()
+        + run.run_id.len();
+    i64::try_from(apart + inline as u64).unwrap_or(i64::MAX)
 }
 
 fn run_state(run: &ActivityRun, activity: &Activity) -> PendingActivityState {

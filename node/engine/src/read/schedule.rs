@@ -212,6 +212,22 @@ fn future_times(
     Ok(search.into_times())
 }
 
+/// Returns the first of the future times that a list shows, as of the last mutation. Adds its steps to
+/// `work`.
+pub(crate) fn next_action_time(
+    tables: &dyn Tables,
+    stored: &StoredSchedule,
+    work: &Budget,
+) -> Result<Option<Timestamp>, Fault> {
+    let (now, budget) = (
+        namespace::meta(tables)?.applied_at,
+        Budget::new(LISTED_STEPS),
+    );
+    let times = future_times(tables, stored, now, 1, &budget)?;
+    work.spend(budget.used() + stored.schedule().spec.encoded_len() as u64);
+    Ok(times.first().map(Timestamp::from_proto))
+}
+
 /// Collects the times at which the spec of a schedule matches.
 #[derive(Debug)]
 pub struct MatchingTimes {

@@ -85,9 +85,10 @@ pub(crate) async fn describe_activity_execution(
     )
     .await?;
     if let Some(seen) = seen {
+        seen.check_run(&run.run)?;
         drop(view);
         view = wait(api, &run.run, deadline, |view, run| {
-            Ok(change_token(view, run)? != seen)
+            Ok(changes(view, run)? != seen.changes)
         })
         .await?;
     }
@@ -95,13 +96,14 @@ pub(crate) async fn describe_activity_execution(
     let run = activity::activity_run(&view, &run.run)
         .map_err(to_status)?
         .ok_or_else(|| convert_refusal(activity::activity_not_found(&request.activity_id)))?;
-    let token = change_token(&view, &run).map_err(to_status)?;
-    if seen == Some(token) {
+    let token = ActivityToken::new(api, &run.run, changes(&view, &run).map_err(to_status)?);
+    if seen.is_some_and(|seen| seen.changes == token.changes) {
         // Nothing has changed: the caller asks again.
         return Ok(wire::DescribeActivityExecutionResponse::default());
     }
     let attempts = activity::attempts(&view, &run).map_err(to_status)?;
     let mut info = activity::execution_info(&run, &attempts);
+    (info.sdk_name, info.sdk_version) = api.attempt_sdks.of(&run.run, attempts.claim);
     info.header = HEADER.read(&view, &run.run, &attempts).map_err(to_status)?;
     if request.include_heartbeat_details {
         let details = HEARTBEAT_DETAILS.read(&view, &run.run, &attempts);
@@ -138,16 +140,10 @@ pub(crate) async fn describe_activity_execution(
     })
 }
 
-/// Returns a token that differs after each change of an activity.
-fn change_token(
-    view: &View,
-    run: &StoredActivityRun,
-) -> Result<ActivityToken, steadfast_engine::Fault> {
+/// Returns numbers that differ after each change of an activity.
+fn changes(view: &View, run: &StoredActivityRun) -> Result<(i64, i64), steadfast_engine::Fault> {
     let attempts = activity::attempts(view, run)?;
-    Ok(ActivityToken {
-        state_transitions: run.state_transitions,
-        heartbeats: attempts.added.heartbeat_count,
-    })
+    Ok((run.state_transitions, attempts.added.heartbeat_count))
 }
 
 /// Waits for the end of an activity. Near the caller's deadline the answer is empty, and the caller

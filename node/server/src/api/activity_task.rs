@@ -35,7 +35,12 @@ pub(crate) async fn poll_activity_task_queue(
     request: Request<wire::PollActivityTaskQueueRequest>,
 ) -> Result<Response<wire::PollActivityTaskQueueResponse>, Status> {
     let call = Call::of(&request);
-    let request = request.into_inner();
+    let (headers, _, request) = request.into_parts();
+    let sdk_version = headers
+        .get("client-version")
+        .and_then(|it| it.to_str().ok());
+    let sdk_version = sdk_version.unwrap_or_default().to_owned();
+    drop(headers);
     let asked = PollRequest {
         namespace: request.namespace,
         task_queue: request.task_queue,
@@ -53,6 +58,8 @@ pub(crate) async fn poll_activity_task_queue(
     let begun = Instant::now();
     match admitted.wait(api).await? {
         Some(Found::Task(AssignedTask::Activity(task))) => {
+            api.attempt_sdks
+                .note(&task.token, &call.client_name, &sdk_version);
             let view = api.shard.view();
             let waited = begun.elapsed();
             let times = (task.attempt_scheduled_at, task.started_at);

@@ -5,9 +5,12 @@ use super::{Api, RequiredState};
 use crate::readers::Lane;
 use std::collections::BTreeMap;
 use steadfast_engine::id::ExecutionKind;
-use steadfast_engine::read::visibility::{self, Scan, Total};
+use steadfast_engine::read::visibility::{self, Attribute, Scan, Total};
 use steadfast_proto::temporal::workflowservice::v1 as wire;
 use tonic::{Request, Status};
+
+/// Limits the groups of a count by divisions, whose names clients choose.
+const DIVISIONS_MAX: usize = 1_000;
 
 pub(crate) async fn count_workflow_executions(
     api: &Api,
@@ -17,8 +20,8 @@ pub(crate) async fn count_workflow_executions(
     let request = request.into_inner();
     let kind = ExecutionKind::Workflow;
     let counted = count(api, kind, &request.namespace, &request.query).await?;
-    let group = |(value, count)| AggregationGroup {
-        group_values: vec![visibility::keyword_payload(value)],
+    let group = |(value, count): (String, i64)| AggregationGroup {
+        group_values: vec![visibility::keyword_payload(&value)],
         count,
     };
     Ok(wire::CountWorkflowExecutionsResponse {
@@ -35,8 +38,8 @@ pub(crate) async fn count_activity_executions(
     let request = request.into_inner();
     let kind = ExecutionKind::Activity;
     let counted = count(api, kind, &request.namespace, &request.query).await?;
-    let group = |(value, count)| AggregationGroup {
-        group_values: vec![visibility::keyword_payload(value)],
+    let group = |(value, count): (String, i64)| AggregationGroup {
+        group_values: vec![visibility::keyword_payload(&value)],
         count,
     };
     Ok(wire::CountActivityExecutionsResponse {
@@ -54,8 +57,8 @@ pub(crate) async fn count_nexus_operation_executions(
     super::nexus_execution::enabled_namespace(api, &request.namespace).await?;
     let kind = ExecutionKind::NexusOperation;
     let counted = count(api, kind, &request.namespace, &request.query).await?;
-    let group = |(value, count)| AggregationGroup {
-        group_values: vec![visibility::keyword_payload(value)],
+    let group = |(value, count): (String, i64)| AggregationGroup {
+        group_values: vec![visibility::keyword_payload(&value)],
         count,
     };
     Ok(wire::CountNexusOperationExecutionsResponse {
@@ -80,7 +83,7 @@ pub(crate) async fn count_schedules(
 struct Counted {
     count: i64,
     /// The value and the count of each group, if the query asks for groups.
-    groups: Vec<(&'static str, i64)>,
+    groups: Vec<(String, i64)>,
 }
 
 async fn count(
@@ -100,44 +103,59 @@ async fn count(
         Ok((totals, Scan::new(filter, kind, number, None), view))
     });
     let (totals, mut scan, view) = begun.await?;
-    let mut by_status = ByStatus::default();
+    let mut counts = Counts::default();
     if let Some(totals) = totals {
         for total in totals {
-            by_status.add(total);
+            counts.add(total, String::new());
         }
     } else {
-        let read = readers.run(lane, by_status, move |by_status, budget| {
+        let division = group_by.clone().filter(Attribute::is_division);
+        let read = readers.run(lane, counts, move |counts, budget| {
             scan.advance(&view, budget, |candidate| {
-                by_status.add(Total {
+                let total = Total {
                     status: candidate.row().status,
                     status_name: candidate.status_name(),
                     count: 1,
-                });
+                };
+                let name = division.as_ref().map(|it| it.keyword_of(candidate));
+                counts.add(total, name.transpose()?.flatten().unwrap_or_default());
                 Ok(())
             })?;
             Ok(scan.is_at_end())
         });
-        by_status = read.await?;
+        counts = read.await?;
     }
-    let by_status = by_status.0;
-    let count = by_status.values().map(|(_, count)| count).sum();
+    let count = counts.by_status.values().map(|(_, count)| count).sum();
     let groups = match group_by {
-        Some(attribute) if attribute.is_status() => by_status.into_values().collect(),
-        // Only system workflows have a `TemporalNamespaceDivision`, and there are none.
-        Some(_) if count > 0 => vec![("", count)],
-        Some(_) | None => Vec::new(),
+        Some(attribute) if attribute.is_status() => {
+            let by_status = counts.by_status.into_values();
+            by_status
+                .map(|(name, count)| (name.to_owned(), count))
+                .collect()
+        }
+        Some(_) => counts.by_division.into_iter().collect(),
+        None => Vec::new(),
     };
     Ok(Counted { count, groups })
 }
 
-/// The name and the number of executions of each status.
 #[derive(Default)]
-struct ByStatus(BTreeMap<i32, (&'static str, i64)>);
+struct Counts {
+    /// The name and the number of executions of each status.
+    by_status: BTreeMap<i32, (&'static str, i64)>,
+    /// The first divisions by name. Executions without a division have the empty name.
+    by_division: BTreeMap<String, i64>,
+}
 
-impl ByStatus {
-    fn add(&mut self, total: Total) {
-        let group = self.0.entry(total.status);
-        let group = group.or_insert((total.status_name, 0));
-        group.1 += i64::try_from(total.count).unwrap_or(i64::MAX);
+impl Counts {
+    fn add(&mut self, total: Total, division: String) {
+        let count = i64::try_from(total.count).unwrap_or(i64::MAX);
+        let group = self.by_status.entry(total.status);
+        group.or_insert((total.status_name, 0)).1 += count;
+        *self.by_division.entry(division).or_default() += count;
+        // A name that has left never gets back among the first, so the numbers stay exact.
+        if self.by_division.len() > DIVISIONS_MAX {
+            self.by_division.pop_last();
+        }
     }
 }

@@ -1,5 +1,7 @@
 //! Reading histories: pages, long polls, the close event.
 
+mod older_clients;
+
 use super::call::Call;
 use super::status::{convert_fault, convert_refusal, convert_unavailable, invalid};
 use super::token::{self, HistoryToken};
@@ -27,6 +29,7 @@ pub(crate) async fn get_workflow_execution_history(
     request: Request<wire::GetWorkflowExecutionHistoryRequest>,
 ) -> Result<wire::GetWorkflowExecutionHistoryResponse, Status> {
     let call = Call::of(&request);
+    let is_older = older_clients::misses_next_runs(&call, request.metadata());
     let request = request.into_inner();
     let namespace = api.namespace_number(&request.namespace).await?;
     let mut target = validate::execution(&request.namespace, request.execution.as_ref())?;
@@ -53,7 +56,11 @@ pub(crate) async fn get_workflow_execution_history(
         waits: request.wait_new_event,
     };
     if wants_close {
-        return reading.close_event(view).await;
+        let mut answer = reading.close_event(view).await?;
+        if is_older {
+            answer.history = older_clients::show_next_run(answer.history);
+        }
+        return Ok(answer);
     }
     let with_tail = !WITHOUT_TAIL.contains(&call.client_name.as_str());
     reading

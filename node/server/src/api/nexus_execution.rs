@@ -101,17 +101,15 @@ pub(crate) async fn describe_nexus_operation_execution(
         return Err(invalid(text));
     }
     let seen = token::read_activity(&request.long_poll_token)?;
-    let token_of = |run: &NexusRun| ActivityToken {
-        state_transitions: run.state_transitions,
-        heartbeats: 0,
-    };
+    let changes = |run: &NexusRun| (run.state_transitions, 0);
     let names = [&request.namespace, &request.operation_id, &request.run_id];
     let changed = wait(api, names, deadline, |_, run| {
-        Ok(seen != Some(token_of(run)))
+        Ok(seen.is_none_or(|seen| !seen.is_of(&run.run) || seen.changes != changes(run)))
     });
     let Some((view, run)) = changed.await? else {
         return Ok(wire::DescribeNexusOperationExecutionResponse::default());
     };
+    seen.map_or(Ok(()), |seen| seen.check_run(&run.run))?;
     let operation = read::operation(&view, &run).map_err(to_status)?;
     let mut info = read::execution_info(&run, &operation, api.shard.known_time());
     show_blocked(api, run.run.namespace, &mut info);
@@ -124,7 +122,7 @@ pub(crate) async fn describe_nexus_operation_execution(
         run_id: run.run_id.clone(),
         info: Some(info),
         input,
-        long_poll_token: token::activity(&token_of(&run)),
+        long_poll_token: token::activity(&ActivityToken::new(api, &run.run, changes(&run))),
         completion_callbacks: Vec::new(),
         outcome: outcome.map(|outcome| match outcome {
             NexusOutcome::Result(result) => Outcome::Result(result.0),

@@ -10,6 +10,9 @@ use steadfast_engine::{Mutation, Reply};
 use steadfast_proto::temporal::operatorservice::v1 as wire;
 use tonic::{Request, Status};
 
+/// A deleted namespace keeps its record at least this long, so that the caller can see its state.
+const DELETE_DELAY_MIN: Span = Span::seconds(3);
+
 pub(crate) async fn add_search_attributes(
     api: &Api,
     request: Request<wire::AddSearchAttributesRequest>,
@@ -129,7 +132,7 @@ pub(crate) async fn delete_namespace(
         .ok_or_else(|| namespace_not_found(if id.is_empty() { name } else { id }))?;
     let mutation = Mutation::DeleteNamespace {
         number: found.number,
-        delay: Span::from_proto(request.namespace_delete_delay.as_ref()).max(Span::ZERO),
+        delay: Span::from_proto(request.namespace_delete_delay.as_ref()).max(DELETE_DELAY_MIN),
     };
     match api.propose(Class::Drains, mutation).await? {
         Reply::NamespaceDeleted { name } => Ok(wire::DeleteNamespaceResponse {

@@ -1,13 +1,15 @@
 //! Task tokens and page tokens, which clients store for the server. Clients cannot read them. Each
 //! token has a version, and any other bytes return INVALID_ARGUMENT.
 
+use super::Api;
 use super::status::{convert_fault, not_found};
 use bytes::Bytes;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
-use steadfast_engine::id::{NamespaceNumber, TaskKind};
+use steadfast_engine::id::{NamespaceNumber, RunRef, TaskKind};
 use steadfast_engine::mutation::TaskToken;
 use steadfast_engine::read::namespace;
+use steadfast_engine::rules::Rule;
 use steadfast_engine::{Fault, Tables};
 use tonic::Status;
 
@@ -18,6 +20,7 @@ const HISTORY: u8 = 0x31;
 const LIST: u8 = 0x41;
 const NAMESPACES: u8 = 0x51;
 const ACTIVITY: u8 = 0x61;
+const ACTIVITY_OF_RUN: u8 = 0x62;
 const TASK_QUEUES: u8 = 0x71;
 /// Limit of a token in bytes. It holds an id of at most 60,000 bytes (`limit.maxIDLength`), a run id
 /// and a few numbers.
@@ -64,10 +67,35 @@ pub(crate) struct TaskQueuesToken {
 }
 
 /// The state of a standalone activity that a caller has seen.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct ActivityToken {
-    pub(crate) state_transitions: i64,
-    pub(crate) heartbeats: i64,
+    /// The numbers of state transitions and of heartbeats.
+    pub(crate) changes: (i64, i64),
+    /// The number of the run. Older programs neither write nor read it.
+    pub(crate) run: Option<u64>,
+}
+
+impl ActivityToken {
+    /// Names the run only if all nodes can read that, because the next call may reach another leader.
+    pub(crate) fn new(api: &Api, run: &RunRef, changes: (i64, i64)) -> Self {
+        let names_run = api.require_rule(Rule::OperatedStandaloneActivities).is_ok();
+        let run = names_run.then_some(run.number);
+        Self { changes, run }
+    }
+
+    pub(crate) fn is_of(&self, run: &RunRef) -> bool {
+        self.run.is_none_or(|number| number == run.number)
+    }
+
+    /// Refuses the token of another run.
+    pub(crate) fn check_run(&self, run: &RunRef) -> Result<(), Status> {
+        match self.is_of(run) {
+            true => Ok(()),
+            false => Err(Status::invalid_argument(
+                "long poll token does not match execution",
+            )),
+        }
+    }
 }
 
 /// The content of a task token.
@@ -125,7 +153,10 @@ pub(crate) fn task_queues(token: &TaskQueuesToken) -> Bytes {
 
 /// Encodes a long-poll token of DescribeActivityExecution.
 pub(crate) fn activity(token: &ActivityToken) -> Bytes {
-    encode(ACTIVITY, token)
+    match token.run {
+        Some(run) => encode(ACTIVITY_OF_RUN, &(token.changes, run)),
+        None => encode(ACTIVITY, &token.changes),
+    }
 }
 
 /// Decodes a long-poll token of DescribeActivityExecution; `None` if it is empty.
@@ -133,8 +164,10 @@ pub(crate) fn read_activity(bytes: &[u8]) -> Result<Option<ActivityToken>, Statu
     if bytes.is_empty() {
         return Ok(None);
     }
-    decode(ACTIVITY, bytes)
-        .map(Some)
+    let of_run = decode(ACTIVITY_OF_RUN, bytes).map(|(changes, run)| (changes, Some(run)));
+    of_run
+        .or_else(|| Some((decode(ACTIVITY, bytes)?, None)))
+        .map(|(changes, run)| Some(ActivityToken { changes, run }))
         .ok_or_else(|| Status::invalid_argument("invalid long poll token"))
 }
 
@@ -230,7 +263,6 @@ fn decode<T: DeserializeOwned>(kind: u8, bytes: &[u8]) -> Option<T> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use steadfast_engine::id::RunRef;
 
     #[test]
     fn tokens_come_back_and_garbage_is_refused() {
@@ -299,6 +331,13 @@ mod tests {
         assert_eq!(&*task(&token, cluster), bytes);
         let read = read_any_task(bytes).unwrap();
         assert_eq!(read, (AnyTask::Task(token), Some(cluster)));
+    }
+
+    #[test]
+    fn a_long_poll_token_without_a_run_fits_any_run() {
+        let token = read_activity(b"\x61\x04\x02").unwrap().unwrap();
+        assert_eq!((token.changes, token.run), ((2, 1), None));
+        assert!(token.is_of(&RunRef::workflow(NamespaceNumber(3), String::new(), 9)));
     }
 
     #[test]

@@ -4,6 +4,7 @@ use super::value::Value;
 use super::{Candidate, QueryError, StoredExecution};
 use crate::execution::is_set_by_server;
 use crate::id::ExecutionKind;
+use crate::read::schedule::next_action_time;
 use crate::reply::Fault;
 use crate::tables::Namespace;
 use steadfast_proto::temporal::enums::v1::IndexedValueType;
@@ -42,6 +43,13 @@ const OPERATION_ATTRIBUTES: &[(&str, IndexedValueType)] = &[
     ("OperationId", IndexedValueType::Keyword),
     ("RequestId", IndexedValueType::Keyword),
     ("Service", IndexedValueType::Keyword),
+];
+
+/// The same for schedules.
+pub(super) const SCHEDULE_ATTRIBUTES: &[(&str, IndexedValueType)] = &[
+    ("ScheduleBufferedStartsCount", IndexedValueType::Int),
+    ("ScheduleNextActionTime", IndexedValueType::Datetime),
+    ("ScheduleRunningWorkflowCount", IndexedValueType::Int),
 ];
 
 /// Names and types of the predefined search attributes, which the server and SDKs set.
@@ -136,7 +144,8 @@ impl Attribute {
         let of_kind = match kind {
             ExecutionKind::Activity => ACTIVITY_ATTRIBUTES,
             ExecutionKind::NexusOperation => OPERATION_ATTRIBUTES,
-            ExecutionKind::Workflow | ExecutionKind::Schedule | ExecutionKind::BatchJob => &[],
+            ExecutionKind::Schedule => SCHEDULE_ATTRIBUTES,
+            ExecutionKind::Workflow | ExecutionKind::BatchJob => &[],
         };
         if let Some((known, value_type)) = lookup(of_kind, name) {
             return Ok(made(value_type, AttributeSource::System(known)));
@@ -220,13 +229,20 @@ impl Attribute {
         self.place == AttributeSource::Stored(NAMESPACE_DIVISION.to_owned())
     }
 
+    /// A row's value in this column, if that is a Keyword.
+    pub fn keyword_of(&self, candidate: &Candidate<'_>) -> Result<Option<String>, Fault> {
+        let Some(Value::Keyword(keyword)) = self.value_of(candidate)? else {
+            return Ok(None);
+        };
+        Ok(Some(keyword))
+    }
+
     /// A row's value in this column; `None` when it has none.
     pub(super) fn value_of(&self, candidate: &Candidate<'_>) -> Result<Option<Value>, Fault> {
         match &self.place {
             AttributeSource::System(name) => match candidate.row().run.kind {
-                ExecutionKind::Workflow | ExecutionKind::Schedule | ExecutionKind::BatchJob => {
-                    system_value(name, candidate)
-                }
+                ExecutionKind::Workflow | ExecutionKind::BatchJob => system_value(name, candidate),
+                ExecutionKind::Schedule => schedule_value(name, candidate),
                 ExecutionKind::NexusOperation => operation_value(name, candidate),
                 ExecutionKind::Activity => Ok(activity_value(name, candidate)),
             },
@@ -282,6 +298,22 @@ fn operation_value(name: &str, candidate: &Candidate<'_>) -> Result<Option<Value
         "TaskQueue" => None,
         other => activity_value(other, candidate),
     })
+}
+
+/// A value of a schedule. Its progress has those that only schedules have.
+fn schedule_value(name: &str, candidate: &Candidate<'_>) -> Result<Option<Value>, Fault> {
+    if lookup(SCHEDULE_ATTRIBUTES, name).is_none() {
+        return system_value(name, candidate);
+    }
+    let Some(StoredExecution::Schedule(stored)) = candidate.execution()? else {
+        return Ok(None);
+    };
+    let number = match name {
+        "ScheduleBufferedStartsCount" => i64::try_from(stored.progress().buffer.len()).ok(),
+        "ScheduleRunningWorkflowCount" => i64::try_from(stored.progress().running.len()).ok(),
+        _ => next_action_time(candidate.tables, stored, &candidate.work)?.map(|at| at.0),
+    };
+    Ok(number.map(Value::Int))
 }
 
 fn system_value(name: &str, candidate: &Candidate<'_>) -> Result<Option<Value>, Fault> {

@@ -1,8 +1,8 @@
-//! Filters for schedules. They may name only the schedule's id, whether it is paused, and custom
-//! search attributes.
+//! Filters for schedules. They may name only the schedule's id, whether it is paused, its next time,
+//! the numbers of its running and waiting actions, and custom search attributes.
 
 use super::QueryError;
-use super::attribute::{PREDEFINED_ATTRIBUTES, SYSTEM_ATTRIBUTES};
+use super::attribute::{PREDEFINED_ATTRIBUTES, SCHEDULE_ATTRIBUTES, SYSTEM_ATTRIBUTES};
 use super::expression::Filter;
 use super::lexer::{Token, tokens};
 use super::parser::{Expr, Statement};
@@ -82,7 +82,8 @@ fn check_condition(namespace: &Namespace, condition: &Expr) -> Result<(), Schedu
 }
 
 fn check_name(namespace: &Namespace, name: &str, shown: &str) -> Result<(), ScheduleQueryError> {
-    if namespace.search_attributes.contains_key(name) || ALLOWED.contains(&name) {
+    let is_own = SCHEDULE_ATTRIBUTES.iter().any(|(own, _)| *own == name);
+    if is_own || namespace.search_attributes.contains_key(name) || ALLOWED.contains(&name) {
         return Ok(());
     }
     let mut known = SYSTEM_ATTRIBUTES.iter().chain(PREDEFINED_ATTRIBUTES);

@@ -2,7 +2,7 @@
 
 use super::expression::{Condition, Filter};
 use super::range::has_index;
-use super::{Candidate, status_name_of};
+use super::{Attribute, Candidate, status_name_of};
 use crate::budget::Budget;
 use crate::id::{ExecutionKind, NamespaceNumber, RunRef};
 use crate::reply::Fault;
@@ -36,6 +36,11 @@ impl Filter {
         let condition = self.condition.as_ref();
         if !condition.is_none_or(Condition::needs_type_and_status_only) || !has_index(tables, kind)?
         {
+            return Ok(None);
+        }
+        // The numbers do not say in which division an execution is.
+        let by_division = self.group_by.as_ref().is_some_and(Attribute::is_division);
+        if by_division && has_divisions(tables, kind, namespace)? {
             return Ok(None);
         }
         let (mut totals, budget) = (Vec::new(), Budget::new(STEPS_MAX));
@@ -81,16 +86,21 @@ impl Filter {
         kind: ExecutionKind,
         namespace: NamespaceNumber,
     ) -> Result<(), Fault> {
-        let hidden = execution_counts_prefix(kind, namespace, Shown::InDivision);
-        if has_index(tables, kind)?
-            && tables
-                .scan(&hidden, &prefix_end(&hidden), 1, false)?
-                .is_empty()
-        {
+        if has_index(tables, kind)? && !has_divisions(tables, kind, namespace)? {
             self.show_divisions();
         }
         Ok(())
     }
+}
+
+fn has_divisions(
+    tables: &dyn Tables,
+    kind: ExecutionKind,
+    namespace: NamespaceNumber,
+) -> Result<bool, Fault> {
+    let hidden = execution_counts_prefix(kind, namespace, Shown::InDivision);
+    let first = tables.scan(&hidden, &prefix_end(&hidden), 1, false)?;
+    Ok(!first.is_empty())
 }
 
 /// Returns a row with the type and the status of a count.

@@ -2,7 +2,7 @@
 
 #![expect(deprecated, reason = "clients ask for it")]
 
-use super::{kind, stats_by_priority, total, version_stats};
+use super::{kind, version_stats};
 use crate::api::Api;
 use crate::api::status::{convert_fault, invalid};
 use crate::shard::View;
@@ -21,7 +21,6 @@ const BUILD_IDS_MAX: usize = 100;
 
 /// The tasks and pollers of one entry of the answer.
 enum Part {
-    WholeQueue,
     /// `None` stands for unversioned workers.
     Version(Option<VersionId>),
     /// A build id without a deployment gets no tasks.
@@ -52,7 +51,7 @@ pub(super) fn describe(
         }
         if request.report_task_reachability {
             info.set_task_reachability(match part {
-                Part::WholeQueue | Part::Version(_) => BuildIdTaskReachability::Reachable,
+                Part::Version(_) => BuildIdTaskReachability::Reachable,
                 Part::Nothing => BuildIdTaskReachability::Unreachable,
             });
         }
@@ -64,7 +63,7 @@ pub(super) fn describe(
     })
 }
 
-/// Returns the entries of the answer by their names. Without a selection, it has the whole queue.
+/// Returns the entries of the answer by their names. Without a selection, it has the unversioned workers.
 fn selected(
     view: &View,
     request: &wire::DescribeTaskQueueRequest,
@@ -94,7 +93,7 @@ fn selected(
         parts.insert(name, part);
     }
     if parts.is_empty() {
-        parts.insert(String::new(), Part::WholeQueue);
+        parts.insert(String::new(), Part::Version(None));
     }
     Ok(parts)
 }
@@ -108,16 +107,11 @@ fn type_info(
 ) -> Result<taskqueue::TaskQueueTypeInfo, Status> {
     let pollers = match part {
         _ if !request.report_pollers => Vec::new(),
-        Part::WholeQueue => api.pollers(queue, |_| true),
         Part::Version(version) => api.pollers(queue, |it| poller_version(&it.worker) == *version),
         Part::Nothing => Vec::new(),
     };
     let stats = match part {
         _ if !request.report_stats => None,
-        Part::WholeQueue => {
-            let by_priority = stats_by_priority(api, view, queue)?;
-            Some(total(&by_priority, api.queue_rates(queue)))
-        }
         Part::Version(version) => Some(version_stats(api, view, queue, version.as_ref())?.0),
         Part::Nothing => Some(taskqueue::TaskQueueStats::default()),
     };

@@ -68,6 +68,7 @@ pub(crate) fn update_schedule(
     schedule(request.schedule.as_ref(), limits)?;
     blob(request.schedule.as_ref(), limits)?;
     memo(request.memo.as_ref(), limits)?;
+    blob(request.memo.as_ref(), limits)?;
     spec(request.schedule.as_ref())
 }
 

@@ -44,7 +44,8 @@ use crate::tables::keys::{prefix_end, visibility_prefix};
 use crate::tables::{Key, Record, Tables, VisibilityRow};
 use crate::time::Timestamp;
 use prost::Message;
-use std::cell::OnceCell;
+use std::cell::{OnceCell, RefCell};
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use steadfast_proto::temporal::activity::v1::ActivityExecutionListInfo;
 use steadfast_proto::temporal::batch::v1::BatchOperationInfo;
@@ -70,6 +71,8 @@ pub struct Candidate<'tables> {
     key: Key,
     record: Arc<Record>,
     run: OnceCell<Option<StoredExecution>>,
+    /// The attributes of the type Text that conditions have read, by name.
+    texts: RefCell<BTreeMap<String, text::Words>>,
     /// Counts the steps that this row has taken.
     work: Budget,
 }
@@ -131,6 +134,7 @@ impl<'tables> Candidate<'tables> {
             key,
             record,
             run,
+            texts: RefCell::default(),
             work: Budget::new(u64::MAX),
         })
     }

@@ -356,6 +356,13 @@ impl Condition {
             Self::Not(inner) => inner.evaluate(candidate)?.map(|truth| !truth),
             Self::Compare {
                 attribute,
+                value: Value::List(phrases),
+                ..
+            } if attribute.value_type == IndexedValueType::Text => {
+                Some(has_phrase(candidate, attribute, phrases)?)
+            }
+            Self::Compare {
+                attribute,
                 operator,
                 value,
             } => attribute
@@ -389,6 +396,28 @@ impl Condition {
     }
 }
 
+/// Returns whether an attribute of the type Text contains one of the phrases.
+fn has_phrase(
+    candidate: &Candidate<'_>,
+    attribute: &Attribute,
+    phrases: &[String],
+) -> Result<bool, Fault> {
+    let mut texts = candidate.texts.borrow_mut();
+    if !texts.contains_key(&attribute.name) {
+        let text = match attribute.value_of(candidate)? {
+            Some(Value::Keyword(text)) => text,
+            Some(Value::Int(_) | Value::Double(_) | Value::Bool(_) | Value::List(_)) | None => {
+                String::new()
+            }
+        };
+        candidate.work.spend(text.len() as u64 / 4);
+        texts.insert(attribute.name.clone(), text::Words::of(&text));
+    }
+    let bytes: usize = phrases.iter().map(String::len).sum();
+    candidate.work.spend((phrases.len() + bytes / 64) as u64);
+    Ok(texts[&attribute.name].contain_any(phrases))
+}
+
 /// Combines terms, which may be unknown, with AND (`decided` false) or OR (`decided` true).
 fn evaluate_terms(
     terms: &[Condition],
@@ -410,9 +439,6 @@ fn is_match(attribute: &Attribute, found: &Value, operator: Operator, value: &Va
     match (attribute.value_type, found, value) {
         (IndexedValueType::KeywordList, Value::List(list), Value::Keyword(word)) => {
             list.contains(word)
-        }
-        (IndexedValueType::Text, Value::Keyword(text), Value::List(phrases)) => {
-            text::contains_any(text, phrases)
         }
         (_, found, value) => found
             .order(value)

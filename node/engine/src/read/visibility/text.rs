@@ -13,15 +13,33 @@ pub(super) fn phrases(searched: &str) -> Vec<String> {
     phrases
 }
 
-/// Returns whether a text contains one of the [`phrases`].
-pub(super) fn contains_any(text: &str, phrases: &[String]) -> bool {
-    let text = words(text);
-    text.match_indices(' ').any(|(at, _)| {
-        // Only the last phrase that sorts before the rest can be its beginning.
-        let rest = &text[at..];
-        let before = &phrases[..phrases.partition_point(|phrase| phrase.as_str() <= rest)];
-        before.last().is_some_and(|phrase| rest.starts_with(phrase))
-    })
+/// A text that is split once for all conditions of a filter.
+#[derive(Debug)]
+pub(super) struct Words {
+    text: String,
+    /// The spaces of the text, in the order of what follows them.
+    starts: Vec<usize>,
+}
+
+impl Words {
+    pub(super) fn of(text: &str) -> Self {
+        let text = words(text);
+        let mut starts: Vec<usize> = text.match_indices(' ').map(|(at, _)| at).collect();
+        starts.sort_unstable_by_key(|at| &text[*at..]);
+        Self { text, starts }
+    }
+
+    /// Returns whether the text contains one of the [`phrases`].
+    pub(super) fn contain_any(&self, phrases: &[String]) -> bool {
+        let rest = |at: &usize| &self.text[*at..];
+        phrases.iter().any(|phrase| {
+            // Only the first rest that does not sort before the phrase can begin with it.
+            let first = self.starts.partition_point(|at| rest(at) < phrase.as_str());
+            self.starts
+                .get(first)
+                .is_some_and(|at| rest(at).starts_with(phrase))
+        })
+    }
 }
 
 /// Returns the words of a text in lower case, each between two spaces. Latin letters lose their
@@ -68,7 +86,7 @@ mod tests {
             ("a -- b", "--", false),
             ("", "a", false),
         ] {
-            let found = contains_any(text, &phrases(searched));
+            let found = Words::of(text).contain_any(&phrases(searched));
             assert_eq!(found, matches, "{searched} in {text}");
         }
     }

@@ -41,6 +41,8 @@ pub struct Budget {
     /// The steps of reads by key. They make long work pause, but no mutation is refused for them:
     /// its caller cannot read less.
     read: Cell<u64>,
+    /// The steps of such reads under older rules, which do not pause for them.
+    unpaid: Cell<u64>,
 }
 
 impl Budget {
@@ -50,6 +52,7 @@ impl Budget {
             steps,
             used: Cell::new(0),
             read: Cell::new(0),
+            unpaid: Cell::new(0),
         }
     }
 
@@ -64,10 +67,10 @@ impl Budget {
         self.spend(record_steps(bytes));
     }
 
-    /// Pays for a record with this many bytes that was read by its key.
-    pub(crate) fn spend_read(&self, bytes: u64) {
-        self.read
-            .set(self.read.get().saturating_add(record_steps(bytes)));
+    /// Counts a record with this many bytes that was read by its key.
+    pub(crate) fn count_read(&self, bytes: u64, is_paid: bool) {
+        let steps = if is_paid { &self.read } else { &self.unpaid };
+        steps.set(steps.get().saturating_add(record_steps(bytes)));
     }
 
     /// Pays for a record that a scan has returned.
@@ -85,6 +88,12 @@ impl Budget {
     #[must_use]
     pub fn is_spent(&self) -> bool {
         self.used.get().saturating_add(self.read.get()) >= self.steps
+    }
+
+    /// Returns all steps so far, with the reads by key. Only metrics may depend on it.
+    pub(crate) fn measured(&self) -> u64 {
+        let reads = self.read.get().saturating_add(self.unpaid.get());
+        self.used.get().saturating_add(reads)
     }
 
     /// Returns the steps so far. The last piece of work can exceed the budget.

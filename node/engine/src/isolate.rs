@@ -42,7 +42,7 @@ pub fn apply_isolated(tables: &dyn Tables, proposed: &Proposed) -> Result<Isolat
     let mutation = &*proposed.mutation;
     let mut set = begin(tables, proposed, &schema::OLDER)?;
     let caught = catch_unwind(AssertUnwindSafe(|| run(&mut set, mutation)));
-    let steps = set.budget.used();
+    let steps = set.budget.measured();
     let mut reason = match (caught, set.excess()) {
         (Ok(Err(fault @ (Fault::Storage(_) | Fault::UnknownMutation(_)))), _) => return Err(fault),
         // No caller can make this work smaller, and the leader would propose it for ever.

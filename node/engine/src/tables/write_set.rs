@@ -220,12 +220,11 @@ impl<'tables> WriteSet<'tables> {
         self.check_capacity()?;
         match self.changes.get(key) {
             Some(change) => Ok(change.clone()),
-            None if self.follows(Rule::ReadsArePaid) => self.get_paid(key),
-            None => self.tables.get(key),
+            None => self.get_stored(key),
         }
     }
 
-    fn get_paid(&self, key: &[u8]) -> Result<Option<Arc<Record>>, Fault> {
+    fn get_stored(&self, key: &[u8]) -> Result<Option<Arc<Record>>, Fault> {
         let mut kept = self.large_runs.borrow_mut();
         if let Some((_, run)) = kept.iter().find(|(known, _)| known == key) {
             return Ok(Some(Arc::clone(run)));
@@ -233,9 +232,9 @@ impl<'tables> WriteSet<'tables> {
         let Some(record) = self.tables.get(key)? else {
             return Ok(None);
         };
-        let bytes = record.payload_bytes();
-        self.budget.spend_read(bytes);
-        if bytes >= LARGE_BYTES && matches!(*record, Record::Run(_)) {
+        let (bytes, is_paid) = (record.payload_bytes(), self.follows(Rule::ReadsArePaid));
+        self.budget.count_read(bytes, is_paid);
+        if is_paid && bytes >= LARGE_BYTES && matches!(*record, Record::Run(_)) {
             kept.truncate(LARGE_RUNS_MAX - 1);
             kept.push_front((Key::copy_from_slice(key), Arc::clone(&record)));
         }

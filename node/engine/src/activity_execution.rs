@@ -14,12 +14,12 @@ use crate::owner::{ActivityEnd, Owner};
 use crate::quarantine;
 use crate::read::activity::{StoredActivityRun, attempts, resolve_activity};
 use crate::reply::{Fault, Refusal, Stop};
+use crate::retention;
 use crate::rules::Rule;
 use crate::tables::{
-    Activity, ActivityRun, ActivityState, DueKind, Record, VisibilityRow, WriteSet, keys,
-    large_part,
+    Activity, ActivityRun, ActivityState, Record, VisibilityRow, WriteSet, keys, large_part,
 };
-use crate::time::{Span, Timestamp};
+use crate::time::Timestamp;
 use crate::visibility;
 use steadfast_proto::temporal::activity::v1::ActivityExecutionOutcome;
 use steadfast_proto::temporal::activity::v1::activity_execution_outcome::Value;
@@ -34,8 +34,6 @@ pub(crate) const ONLY_ACTIVITY: i64 = 0;
 const CANCELED: &str = "Activity canceled";
 /// Stands in place of the failure if a worker reports none. Clients need a result or a failure.
 const NO_FAILURE: &str = "activity task failed without failure details";
-/// Retention when the namespace no longer exists.
-const RETENTION_DEFAULT: Span = Span::seconds(24 * 3600);
 
 /// One run of a standalone activity, and the mutation's write set.
 #[derive(Debug)]
@@ -172,15 +170,7 @@ impl<'set, 'tables> ActivityExecution<'set, 'tables> {
         let key = keys::activity_key(&self.run.run, ONLY_ACTIVITY);
         let record = Record::Activity(Box::new(activity.clone()));
         self.set.put(key, record);
-        let expires_at = self.retention_ends_at(now)?;
-        self.add_due(expires_at, DueKind::Retention);
-        Ok(())
-    }
-
-    fn retention_ends_at(&self, closed_at: Timestamp) -> Result<Timestamp, Fault> {
-        let namespace = self.set.namespace(self.run.run.namespace)?;
-        let retention = namespace.map_or(RETENTION_DEFAULT, |namespace| namespace.retention);
-        Ok(closed_at.after(retention))
+        retention::begin(self.set, &self.run.run)
     }
 
     /// Ends the change: writes the run, and its row in the list when the status has changed.
@@ -237,24 +227,17 @@ impl<'set, 'tables> ActivityExecution<'set, 'tables> {
         let Some(closed_at) = run.closed_at else {
             unreachable!("only closed activities are deleted")
         };
-        let expires_at = self.retention_ends_at(closed_at)?;
         let (reference, started_at) = (&run.run, run.scheduled_at);
         let row = keys::visibility_key(reference, started_at, Some(closed_at));
         quarantine::end_by_deletion(self.set, reference, &run.quarantined);
         visibility::delete_row(self.set, row, &run.search_attributes)?;
-        if callback::totals(self.set, reference)?.is_some() {
-            callback::deletion::delete_all(self.set, reference)?;
-        }
         // A quarantined activity may lack its attempts.
         if let Some(attempts) = activity::load(&self, ONLY_ACTIVITY)? {
+            callback::deletion::delete_all(self.set, reference, attempts.added.callbacks)?;
             large_part::delete_holder(self.set, reference, &*attempts);
         }
-        for key in [
-            keys::run_key(reference),
-            keys::due_key(expires_at, reference, &DueKind::Retention),
-        ] {
-            self.set.delete(key);
-        }
+        self.set.delete(keys::run_key(reference));
+        retention::withdraw(self.set, reference, closed_at)?;
         let run = reference.clone();
         let closed = true;
         self.set.effects.push(Effect::RunChanged { run, closed });

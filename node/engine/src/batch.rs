@@ -15,6 +15,8 @@ use crate::id::{ExecutionKind, NamespaceNumber, RunRef};
 use crate::proto::Proto;
 use crate::read::batch::StoredBatchJob;
 use crate::reply::Fault;
+use crate::retention;
+use crate::rules::Rule;
 use crate::tables::{BatchJob, BatchProgress, DueKind, Record, VisibilityRow, WriteSet, keys};
 use crate::time::Timestamp;
 use steadfast_proto::temporal::enums::v1::{BatchOperationState, WorkflowExecutionStatus};
@@ -76,11 +78,15 @@ pub(crate) fn end(
 }
 
 /// Deletes the records of a job, running or not.
-pub(crate) fn delete(set: &mut WriteSet<'_>, stored: &StoredBatchJob) {
+pub(crate) fn delete(set: &mut WriteSet<'_>, stored: &StoredBatchJob) -> Result<(), Fault> {
     let (job, closed_at) = (stored.job(), stored.progress().closed_at);
+    if let Some(closed_at) = closed_at.filter(|_| set.follows(Rule::DeletionLeavesNothing)) {
+        retention::withdraw(set, &job.run, closed_at)?;
+    }
     set.delete(keys::visibility_key(&job.run, job.started_at, closed_at));
     set.delete(keys::batch_progress_key(&job.run));
     set.delete(keys::run_key(&job.run));
+    Ok(())
 }
 
 fn put_row(

@@ -30,7 +30,8 @@ use crate::owner::AnyOwner;
 use crate::proto::Proto;
 use crate::reply::{Fault, Refusal};
 use crate::tables::{
-    Callback, CallbackState, CallbackTotals, Record, Records, Tables, WriteSet, keys, wrong_record,
+    Callback, CallbackState, CallbackTotals, DueKind, Key, Record, Records, Tables, WriteSet, keys,
+    wrong_record,
 };
 use crate::time::Timestamp;
 use prost::Message;
@@ -121,6 +122,19 @@ impl Callback {
 
     pub(crate) fn url(&self) -> &str {
         self.nexus().map_or("", |nexus| &nexus.url)
+    }
+
+    /// Returns the key of the due item that ends the back-off, if there is one.
+    pub(crate) fn retry_key(&self, run: &RunRef) -> Option<Key> {
+        let CallbackState::BackingOff { until } = self.state else {
+            return None;
+        };
+        let retry = DueKind::CallRetry {
+            kind: CallKind::Callback,
+            subject: self.number,
+            attempt: self.attempt,
+        };
+        Some(keys::due_key(until, run, &retry))
     }
 
     pub(crate) fn waits_for_execution(&self) -> bool {

@@ -8,6 +8,7 @@ mod deployment;
 mod history;
 mod index;
 mod large_part;
+mod leftovers;
 mod nexus;
 mod nexus_execution;
 mod outbox;
@@ -19,20 +20,34 @@ mod update;
 mod versioning;
 
 use crate::reply::Fault;
-use crate::tables::{Key, Record, Records, Run, Tables};
+use crate::tables::{Key, Record, Records, Run, Tables, keys};
 
 /// Limits the violations in a report: one is enough to show that the state is wrong.
 const VIOLATIONS_MAX: usize = 20;
 
 /// Checks the whole state and returns the violations. Reads every record.
 pub fn check_state(tables: &dyn Tables) -> Result<Vec<String>, Fault> {
-    let mut report = Report::default();
+    check_all(tables, Report::default())
+}
+
+/// As [`check_state`], with the invariants that rules before engine version 4 break: what is deleted
+/// is gone, and a reset loses no child. An upgrade does not mend such a state.
+pub fn check_state_strictly(tables: &dyn Tables) -> Result<Vec<String>, Fault> {
+    let mut report = Report {
+        is_strict: true,
+        ..Report::default()
+    };
+    leftovers::check(tables, &mut report)?;
+    check_all(tables, report)
+}
+
+fn check_all(tables: &dyn Tables, mut report: Report) -> Result<Vec<String>, Fault> {
     let mut runs = Vec::new();
     let mut activities = Vec::new();
     let mut operations = Vec::new();
     let mut schedules = Vec::new();
     let mut batch_jobs = Vec::new();
-    for_each(tables, &[1], |_, record| {
+    for_each(tables, &keys::executions_prefix(), |_, record| {
         if let Record::Run(run) = record {
             runs.push(run.clone());
         } else if let Record::ActivityRun(run) = record {
@@ -81,6 +96,8 @@ pub fn check_run(tables: &dyn Tables, run: &Run) -> Result<Vec<String>, Fault> {
 #[derive(Debug, Default)]
 struct Report {
     violations: Vec<String>,
+    /// See [`check_state_strictly`].
+    is_strict: bool,
 }
 
 impl Report {

@@ -41,6 +41,7 @@ mod repair;
 pub mod reply;
 pub mod restore;
 pub mod resume;
+mod retention;
 pub mod retry;
 pub mod round;
 pub mod routing;

@@ -60,6 +60,7 @@ pub(crate) fn new_with_defaults(name: &str, id: String) -> Namespace {
         search_attributes: BTreeMap::new(),
         created_at: crate::time::Timestamp(0),
         config: encode_config(&NamespaceConfig::default()),
+        added: Default::default(),
     }
 }
 

@@ -13,10 +13,10 @@ use crate::proto::Proto;
 use crate::read::nexus_execution::{self as read, ONLY_OPERATION};
 use crate::reply::{Fault, Refusal, Stop};
 use crate::tables::{
-    DueKind, NexusOperation, NexusOutcome, NexusRun, Record, VisibilityRow, WriteSet, keys,
+    NexusOperation, NexusOutcome, NexusRun, Record, VisibilityRow, WriteSet, keys,
 };
-use crate::time::{Span, Timestamp};
-use crate::{quarantine, visibility};
+use crate::time::Timestamp;
+use crate::{quarantine, retention, visibility};
 use steadfast_proto::temporal::common::v1::Link;
 use steadfast_proto::temporal::enums::v1::NexusOperationExecutionStatus as Status;
 use steadfast_proto::temporal::failure::v1::failure::FailureInfo;
@@ -24,8 +24,6 @@ use steadfast_proto::temporal::failure::v1::{Failure, TerminatedFailureInfo};
 
 /// Temporal's refusal of a request for an operation that has ended.
 pub(crate) const ALREADY_COMPLETED: &str = "operation already completed";
-/// Retention when the namespace no longer exists.
-const RETENTION_DEFAULT: Span = Span::seconds(24 * 3600);
 
 /// One run of a standalone operation, and the mutation's write set.
 #[derive(Debug)]
@@ -112,16 +110,7 @@ impl<'set, 'tables> NexusExecution<'set, 'tables> {
         self.run.operation = operation;
         self.run.closed_at = Some(now);
         self.run.outcome = Some(outcome);
-        let expires_at = self.retention_ends_at(now)?;
-        let run = self.run.run.clone();
-        self.set.add_due(expires_at, run, DueKind::Retention);
-        Ok(())
-    }
-
-    fn retention_ends_at(&self, closed_at: Timestamp) -> Result<Timestamp, Fault> {
-        let namespace = self.set.namespace(self.run.run.namespace)?;
-        let retention = namespace.map_or(RETENTION_DEFAULT, |namespace| namespace.retention);
-        Ok(closed_at.after(retention))
+        retention::begin(self.set, &self.run.run)
     }
 
     /// A completion that overtakes the start brings its links twice.
@@ -168,9 +157,7 @@ pub(crate) fn delete(set: &mut WriteSet<'_>, run: &RunRef) -> Result<(), Fault> 
         return Ok(());
     };
     if let Some(closed_at) = execution.run.closed_at {
-        let expires_at = execution.retention_ends_at(closed_at)?;
-        let due = keys::due_key(expires_at, run, &DueKind::Retention);
-        execution.set.delete(due);
+        retention::withdraw(execution.set, run, closed_at)?;
     }
     let NexusExecution { set, run: old, .. } = execution;
     if let Some(operation) = stored::get(set, run, ONLY_OPERATION)? {

@@ -91,6 +91,9 @@ pub(crate) fn fire(set: &mut WriteSet<'_>, due: Due, disk: Disk) -> Result<(), F
 pub(crate) fn delete(set: &mut WriteSet<'_>, run: &RunRef) -> Result<(), Fault> {
     if let Some(stored) = open_schedule(&*set, run)? {
         OpenSchedule::new(set, &stored).close()?;
+        if set.follows(Rule::DeletionLeavesNothing) {
+            crate::retention::withdraw(set, run, set.now)?;
+        }
     }
     set.delete(keys::run_key(run));
     Ok(())

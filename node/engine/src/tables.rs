@@ -58,7 +58,7 @@ pub use external::{External, ExternalKind};
 pub use history::{BranchUse, BufferedEvent, HistoryBatch};
 pub use key::{Key, QUEUE_PREFIXES, grouping, run_prefix};
 pub use meta::{Config, Limits, Meta};
-pub use namespace::Namespace;
+pub use namespace::{EarlierRetention, Namespace, NamespaceFields};
 pub use nexus_endpoint::{NexusEndpoint, NexusEndpointName};
 pub use nexus_operation::{NexusCall, NexusCallState, NexusCancel, NexusOperation};
 pub use nexus_run::{NexusOutcome, NexusRun};
@@ -108,7 +108,10 @@ pub mod keys {
         branch_use_key, branch_use_prefix, buffered_key, buffered_prefix, history_key,
         history_prefix,
     };
-    pub use super::key::{execution_prefix, key_after, prefix_end, run_number_of_key};
+    pub use super::key::{
+        execution_prefix, executions_prefix, indexes_prefix, is_run_key, key_after, prefix_end,
+        run_number_of_key, run_prefix_of_key,
+    };
     pub use super::large_part::large_part_prefix;
     pub use super::meta::{SETTINGS, config_file_key, config_key, index_progress_key, meta_key};
     pub use super::namespace::{namespace_key, namespace_name_key, namespace_prefix};
@@ -120,7 +123,7 @@ pub mod keys {
     pub use super::quarantine::{held_key, held_prefix, quarantine_key, quarantine_prefix};
     pub use super::queue::{
         list_of_key, list_range, list_task_key, namespace_queues_prefix, queue_of_key,
-        queue_prefix, queue_task_key, queues_prefix,
+        queue_prefix, queue_task_key, queues_prefix, routing_change_key,
     };
     pub use super::queue_config::{
         queue_config_key, queue_config_prefix, queue_configs_prefix, queue_of_config_key,
@@ -268,6 +271,8 @@ pub enum Record {
     NexusInput(Proto<Payload>),
     /// An encoded part of a run or an activity; see [`large_part`].
     LargePart(Bytes),
+    /// A queue's routing has changed, and the scan with this `sequence_end` has not begun yet.
+    RoutingChange(u64),
 }
 
 impl Record {
@@ -277,9 +282,9 @@ impl Record {
             Self::Run(run) => run.added.encode_to_vec(),
             Self::Activity(activity) => activity.added.encode_to_vec(),
             Self::QueueTask(task) => task.added.encode_to_vec(),
+            Self::Namespace(namespace) => namespace.added.encode_to_vec(),
             Self::Meta(_)
             | Self::Config(_)
-            | Self::Namespace(_)
             | Self::NamespaceName(_)
             | Self::HistoryBatch(_)
             | Self::BufferedEvent(_)
@@ -305,6 +310,7 @@ impl Record {
             | Self::NexusRun(_)
             | Self::NexusInput(_)
             | Self::LargePart(_)
+            | Self::RoutingChange(_)
             | Self::Schedule(_)
             | Self::ScheduleProgress(_)
             | Self::BatchJob(_)
@@ -330,6 +336,8 @@ impl Record {
             activity.added = ActivityFields::decode(fields)?;
         } else if let Self::QueueTask(task) = self {
             task.added = QueueTaskFields::decode(fields)?;
+        } else if let Self::Namespace(namespace) = self {
+            namespace.added = NamespaceFields::decode(fields)?;
         }
         Ok(())
     }

@@ -21,6 +21,7 @@ mod kinds;
 mod mutations;
 mod nexus;
 mod nexus_executions;
+mod owed;
 mod schedules;
 mod settings;
 mod stored;

@@ -280,6 +280,7 @@ fn record_kind(record: &Record) -> &'static str {
         Record::DeploymentVersion(_) => "deployment_version",
         Record::QueueVersions(_) => "queue_versions",
         Record::PinnedRun(_) => "pinned_run",
+        Record::RoutingChange(_) => "routing_change",
         Record::ApiKey(_) => "api_key",
         Record::NexusEndpoint(_) => "nexus_endpoint",
         Record::NexusEndpointName(_) => "nexus_endpoint_name",

@@ -6,7 +6,7 @@ use crate::callback::{self, call_of};
 use crate::id::RunRef;
 use crate::outgoing::{CallKind, Destination, ReadyCall};
 use crate::reply::Fault;
-use crate::tables::{CallbackState, CallbackTotals, DueKind, Key, Tables, keys};
+use crate::tables::{CallbackState, CallbackTotals, Key, Tables, keys};
 use crate::time::Timestamp;
 use prost::Message;
 
@@ -36,13 +36,8 @@ pub(super) fn check(
                 let destination = Destination::new(run.namespace, kind, found.url());
                 has_call && is_indexed(ReadyCall { destination, call }.key())?
             }
-            CallbackState::BackingOff { until } => {
-                let retry = DueKind::CallRetry {
-                    kind,
-                    subject: found.number,
-                    attempt: found.attempt,
-                };
-                is_indexed(keys::due_key(until, run, &retry))?
+            CallbackState::BackingOff { .. } => {
+                found.retry_key(run).map_or(Ok(false), is_indexed)?
             }
             CallbackState::Succeeded | CallbackState::Failed => true,
         };

@@ -2,10 +2,11 @@
 
 use super::pending::is_being_repaired;
 use super::{Report, count};
+use crate::id::RunRef;
 use crate::nexus::{endpoint, stored};
 use crate::outgoing::{Destination, ReadyCall};
 use crate::reply::Fault;
-use crate::tables::{Run, Tables, keys};
+use crate::tables::{NexusCallState, NexusOperation, Run, Tables, keys};
 
 /// Checks that the operations of an open run are counted, and have their due items and calls.
 pub(super) fn check_operations(
@@ -19,20 +20,43 @@ pub(super) fn check_operations(
     report.require(counted == found as u64, || {
         format!("{id}/{number}: {counted} operations are counted, {found} are there")
     });
-    for operation in operations {
-        let items = operation.due_items().into_iter();
-        let items = items.map(|(at, kind)| keys::due_key(at, &run.run, &kind));
-        let call = operation.ready_call(&run.run).map(|call| {
-            let destination = Destination::new(call.run.namespace, call.kind, &operation.endpoint);
-            ReadyCall { destination, call }.key()
+    operations
+        .iter()
+        .try_for_each(|operation| check_operation(tables, &run.run, operation, report))
+}
+
+/// Checks that something will end an operation: a call, a retry, a time-out, or the handler that has
+/// started it.
+pub(super) fn check_operation(
+    tables: &dyn Tables,
+    run: &RunRef,
+    operation: &NexusOperation,
+    report: &mut Report,
+) -> Result<(), Fault> {
+    let name = || {
+        format!(
+            "{}/{}: operation {}",
+            run.id, run.number, operation.scheduled_event_id
+        )
+    };
+    let goes_on = operation.call().is_none_or(|(_, call)| match call.state {
+        NexusCallState::Ready | NexusCallState::BackingOff { .. } => true,
+        NexusCallState::OutOfTime { .. } => operation.deadline().is_some(),
+        NexusCallState::Succeeded | NexusCallState::Failed => operation.started_at.is_some(),
+        NexusCallState::Waiting => false,
+    });
+    report.require(goes_on, || format!("{} waits for ever", name()));
+    let items = operation.due_items().into_iter();
+    let items = items.map(|(at, kind)| keys::due_key(at, run, &kind));
+    let call = operation.ready_call(run).map(|call| {
+        let destination = Destination::new(call.run.namespace, call.kind, &operation.endpoint);
+        ReadyCall { destination, call }.key()
+    });
+    for key in items.chain(call) {
+        let is_there = tables.get(&key)?.is_some() || is_being_repaired(tables, run)?;
+        report.require(is_there, || {
+            format!("{} lacks a due item or its call", name())
         });
-        for key in items.chain(call) {
-            let is_there = tables.get(&key)?.is_some() || is_being_repaired(tables, &run.run)?;
-            let event_id = operation.scheduled_event_id;
-            report.require(is_there, || {
-                format!("{id}/{number}: operation {event_id} lacks a due item or its call")
-            });
-        }
     }
     Ok(())
 }

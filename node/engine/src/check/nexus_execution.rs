@@ -1,9 +1,9 @@
 //! Checks standalone Nexus operations: their attempts, due times and rows in the list.
 
-use super::{Report, pending};
+use super::Report;
 use crate::nexus::stored;
 use crate::reply::Fault;
-use crate::tables::keys::{due_key, visibility_key};
+use crate::tables::keys::visibility_key;
 use crate::tables::{NexusRun, Record, Tables};
 
 pub(super) fn check(tables: &dyn Tables, run: &NexusRun, report: &mut Report) -> Result<(), Fault> {
@@ -22,11 +22,7 @@ pub(super) fn check(tables: &dyn Tables, run: &NexusRun, report: &mut Report) ->
         format!("{}: it needs either attempts or an outcome", name())
     });
     for operation in operations.iter().filter(|_| run.quarantined.is_empty()) {
-        for (at, kind) in operation.due_items() {
-            let is_due = tables.get(&due_key(at, &run.run, &kind))?.is_some();
-            let is_kept = is_due || pending::is_being_repaired(tables, &run.run)?;
-            report.require(is_kept, || format!("{}: {kind:?} is not due", name()));
-        }
+        super::nexus::check_operation(tables, &run.run, operation, report)?;
     }
     Ok(())
 }

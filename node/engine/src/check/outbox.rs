@@ -62,16 +62,21 @@ pub(super) fn check(
         }
         for child in load_children(tables, run)? {
             let id = child.initiated_event_id;
-            // Under older rules, a child that a reset took over may have closed without a message to
-            // the new run.
-            if run.shares_event(id) && !child.run_id.is_empty() {
-                continue;
-            }
             let is_under_way = if child.run_id.is_empty() {
                 has_message(&run.run, id, MessageSubject::ChildStart)
+            } else if run.shares_event(id) {
+                // Under older rules, a child that a reset took over may have closed without a message
+                // to the new run. Messages for an earlier run of the workflow go on to this one.
+                let is_of_workflow =
+                    |to: &RunRef| (to.namespace, &to.id) == (run.run.namespace, &run.run.id);
+                !report.is_strict
+                    || messages
+                        .iter()
+                        .any(|(to, event, _)| is_of_workflow(to) && *event == id)
+                    || is_child_chain_open(runs, &child, is_of_workflow)
             } else {
                 has_message(&run.run, id, MessageSubject::ChildClose)
-                    || is_child_chain_open(runs, run, &child)
+                    || is_child_chain_open(runs, &child, |parent| *parent == run.run)
             };
             report.require(is_under_way, || {
                 format!("{}: nothing comes of {child:?}", name())
@@ -108,10 +113,17 @@ fn find_waiting_run(message: &Message) -> Option<(&RunRef, MessageSubject)> {
 }
 
 /// Returns whether a run of the child's chain is open or quarantined.
-fn is_child_chain_open(runs: &[Box<Run>], parent: &Run, child: &Child) -> bool {
+fn is_child_chain_open(
+    runs: &[Box<Run>],
+    child: &Child,
+    is_parent: impl Fn(&RunRef) -> bool,
+) -> bool {
     runs.iter().any(|run| {
         let chain = run.first_execution_run_id == child.run_id;
-        let of_parent = run.parent.as_ref().map(|parent| &parent.run) == Some(&parent.run);
+        let of_parent = run
+            .parent
+            .as_ref()
+            .is_some_and(|parent| is_parent(&parent.run));
         chain && of_parent && (run.close.is_none() || !run.quarantined.is_empty())
     })
 }

@@ -4,15 +4,14 @@ use super::Execution;
 use crate::command::timer;
 use crate::event::NewEvent;
 use crate::reply::Fault;
+use crate::retention;
 use crate::tables::{CloseState, DueKind, Record, keys};
-use crate::time::{Span, Timestamp};
+use crate::time::Timestamp;
 use crate::transition::TIMER_PENDING;
 use steadfast_proto::temporal::enums::v1::WorkflowExecutionStatus;
 
 /// Limits the timers that a close removes. Other timers are dropped when they come due.
 const TIMERS_MAX: usize = 500;
-/// Retention when the namespace no longer exists.
-const RETENTION_DEFAULT: Span = Span::seconds(24 * 3600);
 
 /// How a run closes.
 #[derive(Debug)]
@@ -59,15 +58,9 @@ impl Execution<'_, '_> {
             new_execution_run_id: closing.new_execution_run_id,
             event_id,
         });
-        self.add_due(self.set.now.after(self.retention()?), DueKind::Retention);
+        retention::begin(self.set, &self.run.run)?;
         self.closed_here = true;
         Ok(())
-    }
-
-    /// Returns how long a closed run is kept.
-    pub(super) fn retention(&self) -> Result<Span, Fault> {
-        let namespace = crate::read::namespace::by_number(self.set, self.run.run.namespace)?;
-        Ok(namespace.map_or(RETENTION_DEFAULT, |namespace| namespace.retention))
     }
 
     fn disarm_timers(&mut self) -> Result<(), Fault> {

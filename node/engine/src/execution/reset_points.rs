@@ -54,7 +54,10 @@ impl Execution<'_, '_> {
         if self.run.reset_points.is_empty() {
             return Ok(expires_here.then(ResetPoints::default));
         }
-        let expires_at = self.set.now.after(self.retention()?);
+        let expires_at = self
+            .set
+            .now
+            .after(crate::retention::of(self.set, self.run.run.namespace)?);
         let mut carried = reset_points(&self.run);
         for (point, own) in carried.points.iter_mut().zip(&mut self.run.reset_points) {
             if own.run_id.is_empty() {

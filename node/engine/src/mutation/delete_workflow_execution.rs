@@ -11,6 +11,7 @@ use crate::mutation::ExecutionTarget;
 use crate::pending;
 use crate::quarantine;
 use crate::reply::{Fault, Reply, Stop};
+use crate::retention;
 use crate::rules::Rule;
 use crate::tables::{DueKind, Run, Tables, WriteSet, keys, run_prefix};
 use crate::visibility;
@@ -45,11 +46,8 @@ impl Handler for DeleteWorkflowExecution<'_> {
 /// Deletes the first slice and adds a due item that triggers the next ones. Returns whether records
 /// are left.
 pub(crate) fn delete_first_slice(set: &mut WriteSet<'_>, run: &RunRef) -> Result<bool, Fault> {
-    if let Some(close) = set.run(run)?.and_then(|existing| existing.close)
-        && let Some(namespace) = set.namespace(run.namespace)?
-    {
-        let at = close.at.after(namespace.retention);
-        set.delete(keys::due_key(at, run, &DueKind::Retention));
+    if let Some(close) = set.run(run)?.and_then(|existing| existing.close) {
+        retention::withdraw(set, run, close.at)?;
     }
     let more = delete_run(set, run)?;
     if more {
@@ -66,7 +64,7 @@ pub(super) fn fire_retention(set: &mut WriteSet<'_>, run: &RunRef) -> Result<boo
         // A deletion that has waited for callbacks comes before the retention, and ends it.
         Some(closed)
             if closed.added.callbacks.is_some_and(|it| it.delays_deletion)
-                && !closed.closes_children
+                && !waits_for_children(&closed)
                 && set.follows(Rule::DeletionLeavesNothing) =>
         {
             delete_first_slice(set, run)
@@ -79,20 +77,21 @@ pub(super) fn fire_retention(set: &mut WriteSet<'_>, run: &RunRef) -> Result<boo
 /// Deletes a run's record, its visibility row and the first slice of its other records.
 fn delete_run(set: &mut WriteSet<'_>, run: &RunRef) -> Result<bool, Fault> {
     if let Some(record) = set.run(run)? {
-        if record.closes_children && record.quarantined.is_empty() {
-            // The run must notify its children that it closed first, and needs its records for
-            // that.
+        if waits_for_children(&record) {
             return Ok(true);
         }
         quarantine::end_by_deletion(set, run, &record.quarantined);
         delete_visibility_row(set, &record)?;
         set.delete(keys::run_key(run));
-        if record.added.callbacks.is_some() {
-            callback::deletion::delete_all(set, run)?;
-        }
+        callback::deletion::delete_all(set, run, record.added.callbacks)?;
         release_branches(set, &record)?;
     }
     delete_slice(set, run)
+}
+
+/// A run must notify its children that it closed first, and needs its records for that.
+pub(crate) fn waits_for_children(run: &Run) -> bool {
+    run.closes_children && run.quarantined.is_empty()
 }
 
 fn delete_visibility_row(set: &mut WriteSet<'_>, run: &Run) -> Result<(), Fault> {

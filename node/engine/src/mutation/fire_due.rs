@@ -159,7 +159,7 @@ fn fire_retention(set: &mut WriteSet<'_>, run: &RunRef) -> Result<bool, Fault> {
         ExecutionKind::BatchJob => {
             if let Some(stored) = read::batch::find(&*set, run)?.filter(|stored| !stored.is_open())
             {
-                batch::delete(set, &stored);
+                batch::delete(set, &stored)?;
             }
             Ok(false)
         }

@@ -75,7 +75,8 @@ fn update_config(
     config: &NamespaceConfig,
 ) -> Result<(), Stop> {
     if let Some(retention) = &config.workflow_execution_retention_ttl {
-        namespace.retention = namespace::parse_retention(set, Some(retention))?;
+        let retention = namespace::parse_retention(set, Some(retention))?;
+        crate::retention::change(set, namespace, retention);
     }
     let mut stored = namespace::decode_config(namespace)?;
     if let Some(added) = &config.bad_binaries {

@@ -8,7 +8,7 @@ use crate::batch;
 use crate::callback;
 use crate::execution::{Execution, HISTORY_SERVICE};
 use crate::id::{ExecutionKind, NamespaceNumber, RunRef};
-use crate::mutation::delete_workflow_execution::delete_first_slice;
+use crate::mutation::delete_workflow_execution::{delete_first_slice, waits_for_children};
 use crate::read;
 use crate::reply::Fault;
 use crate::rules::Rule;
@@ -125,7 +125,7 @@ fn delete_execution(set: &mut WriteSet<'_>, run: &RunRef) -> Result<bool, Fault>
                 return Ok(was_open);
             }
             let closed = set.run(run)?;
-            if closed.is_some_and(|run| run.closes_children && run.quarantined.is_empty()) {
+            if closed.is_some_and(|run| waits_for_children(&run)) {
                 return Ok(false);
             }
             delete_first_slice(set, run)?;
@@ -155,7 +155,7 @@ fn delete_execution(set: &mut WriteSet<'_>, run: &RunRef) -> Result<bool, Fault>
         }
         ExecutionKind::BatchJob => {
             if let Some(stored) = read::batch::find(&*set, run)? {
-                batch::delete(set, &stored);
+                batch::delete(set, &stored)?;
             }
             Ok(true)
         }
@@ -198,12 +198,35 @@ fn delete_queues(set: &mut WriteSet<'_>, namespace: NamespaceNumber) -> Result<b
             let records = set.scan_prefix(&prefix, most, false)?;
             records.into_iter().map(|(key, _)| key).collect()
         };
+        let has_due_items =
+            prefix == keys::versions_prefix(namespace) && set.follows(Rule::DeletionLeavesNothing);
         for key in found {
+            if has_due_items {
+                if deleted && set.must_pause() {
+                    return Ok(true);
+                }
+                withdraw_drainage(set, namespace, &key)?;
+            }
             set.delete(key);
             deleted = true;
         }
     }
     Ok(deleted)
+}
+
+/// Removes the due item of the version under a key.
+fn withdraw_drainage(
+    set: &mut WriteSet<'_>,
+    namespace: NamespaceNumber,
+    key: &[u8],
+) -> Result<(), Fault> {
+    if let Some(Record::DeploymentVersion(version)) = set.get(key)?.as_deref()
+        && let Some(at) = version.drainage.as_ref().and_then(|it| it.next_check_at)
+    {
+        let (run, kind) = crate::deployment::drainage_item(namespace, &version.id);
+        set.delete(keys::due_key(at, &run, &kind));
+    }
+    Ok(())
 }
 
 /// Returns whether the outbox may have messages from this namespace. Their delivery needs the

@@ -3,6 +3,10 @@
 //! The change itself only adds a due item for the keys of the queue. Each time an item fires, it
 //! handles a slice of one list, and adds items for the rest. So the lists advance side by side. Claims
 //! check each task themselves, so a task that has not moved yet reaches no wrong worker.
+//!
+//! A later change replaces the unfinished scan of its queue. It leaves a record, by which the older
+//! items know that they are outdated. They are due earlier, so the record ends with the new scan's
+//! first item.
 
 use crate::effect::Effect;
 use crate::execution::Execution;
@@ -10,6 +14,7 @@ use crate::execution::activity;
 use crate::id::{QueueKey, RunRef, TaskKind};
 use crate::owner::AnyOwner;
 use crate::reply::Fault;
+use crate::rules::Rule;
 use crate::tables::{DueKind, Key, QueueTask, Record, WriteSet, keys, wrong_record};
 use crate::task_queue::{TaskList, first_number, parts_of_number};
 use serde::{Deserialize, Serialize};
@@ -29,36 +34,59 @@ pub struct UnroutedTasks {
 
 /// Follows a change of a queue's routing or of its versions.
 pub(crate) fn routing_changed(set: &mut WriteSet<'_>, queue: QueueKey) -> Result<(), Fault> {
-    let from = keys::queue_prefix(&queue);
+    let replaces = set.follows(Rule::ReadsArePaid);
+    // Each scan gets a higher end than those before it.
+    set.meta.next_task += u64::from(replaces);
+    let (from, sequence_end) = (keys::queue_prefix(&queue), set.meta.next_task);
+    let change = keys::routing_change_key(&from);
     let tasks = UnroutedTasks {
         end: keys::prefix_end(&from),
         from,
-        sequence_end: set.meta.next_task,
+        sequence_end,
     };
-    continue_later(set, &queue, tasks)?;
+    if continue_later(set, &queue, tasks)? && replaces {
+        set.put(change, Record::RoutingChange(sequence_end));
+    }
     set.effects.push(Effect::RoutingChanged(queue));
     Ok(())
 }
 
+/// Adds an item for the tasks. Returns false if there are none.
 fn continue_later(
     set: &mut WriteSet<'_>,
     queue: &QueueKey,
     tasks: UnroutedTasks,
-) -> Result<(), Fault> {
-    if !set.scan(&tasks.from, &tasks.end, 1, false)?.is_empty() {
+) -> Result<bool, Fault> {
+    let has_tasks = !set.scan(&tasks.from, &tasks.end, 1, false)?.is_empty();
+    if has_tasks {
         let no_run = RunRef::workflow(queue.namespace, String::new(), 0);
         set.add_due(set.now, no_run, DueKind::RouteTasks(tasks));
     }
-    Ok(())
+    Ok(has_tasks)
+}
+
+/// Returns the `sequence_end` of the scan that waits to begin at a key.
+fn waiting_scan(set: &WriteSet<'_>, from: &[u8]) -> Result<Option<u64>, Fault> {
+    match set.get(&keys::routing_change_key(from))?.as_deref() {
+        Some(Record::RoutingChange(sequence_end)) => Ok(Some(*sequence_end)),
+        Some(other) => Err(wrong_record(other)),
+        None => Ok(None),
+    }
 }
 
 /// Moves the next tasks.
 pub(crate) fn route(set: &mut WriteSet<'_>, mut tasks: UnroutedTasks) -> Result<(), Fault> {
+    if waiting_scan(set, &tasks.from)? == Some(tasks.sequence_end) {
+        set.delete(keys::routing_change_key(&tasks.from));
+    }
     let Some((first, _)) = set.scan(&tasks.from, &tasks.end, 1, false)?.pop() else {
         return Ok(());
     };
     let no_meaning = || Fault::Decode("a queue's key has no meaning".to_owned());
     let (queue, version, _) = keys::list_of_key(&first).ok_or_else(no_meaning)?;
+    if waiting_scan(set, &keys::queue_prefix(&queue))? > Some(tasks.sequence_end) {
+        return Ok(());
+    }
     let list = queue.list(version.as_ref());
     let (_, list_end) = keys::list_range(list);
     let later_lists = UnroutedTasks {
@@ -87,7 +115,7 @@ pub(crate) fn route(set: &mut WriteSet<'_>, mut tasks: UnroutedTasks) -> Result<
             break;
         }
     }
-    continue_later(set, &queue, tasks)
+    continue_later(set, &queue, tasks).map(drop)
 }
 
 /// Moves one task if it needs that. Returns false if the entry is not valid any more.

@@ -66,6 +66,9 @@ pub struct CallbackTotals {
     /// A caller has deleted the run, and the deletion waits for these attempts.
     #[prost(bool, tag = "5")]
     pub delays_deletion: bool,
+    /// The time of the due item that ends this wait, in nanoseconds since 1970; 0 if it is unknown.
+    #[prost(int64, tag = "6")]
+    pub deletion_at: i64,
 }
 
 #[must_use]

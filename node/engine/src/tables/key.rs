@@ -52,6 +52,7 @@ pub(crate) mod index_family {
     pub(crate) const NEXUS_ENDPOINT: u8 = 17;
     pub(crate) const NEXUS_ENDPOINT_NAME: u8 = 18;
     pub(crate) const READY_CALL: u8 = 19;
+    pub(crate) const ROUTING_CHANGE: u8 = 20;
 }
 
 #[derive(Debug)]
@@ -140,6 +141,30 @@ pub fn run_number_of_key(key: &[u8], workflow_id: &str) -> Option<u64> {
     let start = 9 + workflow_id.len();
     let bytes: [u8; 8] = key.get(start..start + 8)?.try_into().ok()?;
     Some(u64::from_be_bytes(bytes))
+}
+
+/// Returns the [`run_prefix`] with which a key of an execution begins.
+#[must_use]
+pub fn run_prefix_of_key(key: &[u8]) -> Option<&[u8]> {
+    key.get(..grouping(key)? + 8)
+}
+
+/// Returns whether a key is that of a run's own record.
+#[must_use]
+pub fn is_run_key(key: &[u8]) -> bool {
+    run_prefix_of_key(key).is_some_and(|prefix| key[prefix.len()..] == [run_family::RUN])
+}
+
+/// All records of all executions.
+#[must_use]
+pub fn executions_prefix() -> Key {
+    Bytes::from_static(&[EXECUTIONS])
+}
+
+/// All records of all indexes.
+#[must_use]
+pub fn indexes_prefix() -> Key {
+    Bytes::from_static(&[INDEXES])
 }
 
 /// The first key after this one.

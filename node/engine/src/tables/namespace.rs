@@ -27,6 +27,28 @@ pub struct Namespace {
     pub created_at: Timestamp,
     /// Encoded `BadBinaries`, `Replication` and archival fields that are stored and echoed.
     pub config: Vec<u8>,
+    /// Fields that came after the first release.
+    #[serde(skip)]
+    pub added: NamespaceFields,
+}
+
+/// Fields of a namespace that came after the first release. Tags must never be reused.
+#[derive(Clone, PartialEq, Eq, prost::Message)]
+pub struct NamespaceFields {
+    /// The retentions whose due items may still exist, oldest first.
+    #[prost(message, repeated, tag = "1")]
+    pub earlier_retentions: Vec<EarlierRetention>,
+}
+
+/// A retention that another one has replaced.
+#[derive(Clone, Copy, PartialEq, Eq, prost::Message)]
+pub struct EarlierRetention {
+    /// When it was replaced, in nanoseconds since 1970.
+    #[prost(int64, tag = "1")]
+    pub until: i64,
+    /// In nanoseconds.
+    #[prost(int64, tag = "2")]
+    pub span: i64,
 }
 
 #[must_use]

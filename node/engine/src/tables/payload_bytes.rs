@@ -54,6 +54,8 @@ impl Record {
             encoded.len()
         } else if let Self::HistoryBatch(batch) = self {
             batch.events.len()
+        } else if let Self::DeploymentVersion(version) = self {
+            bytes_of(version.metadata.as_deref()) + bytes_of(version.compute_config.as_deref())
         } else {
             0
         };

@@ -63,6 +63,13 @@ pub fn queue_prefix(queue: &QueueKey) -> Key {
     queue_writer(queue).done()
 }
 
+/// Key of a change of routing whose scan begins at a [`queue_prefix`].
+#[must_use]
+pub fn routing_change_key(from: &[u8]) -> Key {
+    let writer = KeyWriter::new(INDEXES, 2 + from.len());
+    writer.byte(index_family::ROUTING_CHANGE).raw(from).done()
+}
+
 /// All tasks of all queues of a namespace.
 #[must_use]
 pub fn namespace_queues_prefix(namespace: NamespaceNumber) -> Key {

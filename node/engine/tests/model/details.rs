@@ -48,6 +48,16 @@ impl Walk {
             Mutation::StartActivityExecution(request) if self.chance(30) => {
                 request.input = self.small_or_large();
             }
+            Mutation::RegisterNamespace { request, .. } if self.chance(20) => {
+                request.namespace = "default".into();
+            }
+            Mutation::UpdateNamespace(request)
+                if request.update_info.is_none() && self.chance(50) =>
+            {
+                request.namespace = "default".into();
+                let config = request.config.get_or_insert_default();
+                config.workflow_execution_retention_ttl = seconds(86_400 * (1 + self.number(3)));
+            }
             Mutation::UpdateTaskQueueConfig(request) if self.chance(80) => {
                 request.update_queue_rate_limit = Some(RateLimitUpdate {
                     rate_limit: self.chance(70).then_some(RateLimit {

@@ -99,6 +99,7 @@ fn a_run_and_an_activity_keep_the_encoding_of_callbacks_and_pauses() {
         bytes: 3,
         untried: 4,
         delays_deletion: true,
+        ..CallbackTotals::default()
     });
     let totals = "ba030a08011002180320042801";
     let activity = ActivityFields {

@@ -3,14 +3,17 @@
 
 use crate::model::counts::Counts;
 use crate::model::memory::Memory;
+use crate::model::owed::OwedCalls;
 use bytes::Bytes;
 use std::sync::Arc;
-use steadfast_engine::check::{check_run, check_state};
+use steadfast_engine::check::{check_run, check_state, check_state_strictly};
 use steadfast_engine::effect::{AssignedTask, Effect};
 use steadfast_engine::id::{
     NamespaceNumber, PollId, QueueKey, Reservation, RunRef, TaskKind, WorkerVersion,
 };
 use steadfast_engine::mutation::{Mutation, ProposalId, Proposed, TaskToken};
+use steadfast_engine::read::namespace::meta;
+use steadfast_engine::rules::Rule;
 use steadfast_engine::tables::{Changes, Record, keys};
 use steadfast_engine::time::Span;
 use steadfast_engine::{Applied, ENGINE_VERSION, Reply, Timestamp, apply, resume};
@@ -41,6 +44,9 @@ pub(crate) struct Walk {
     pub(crate) counts: Counts,
     pub(crate) log: Vec<Vec<u8>>,
     pub(crate) digests: Vec<u64>,
+    /// No rule that leaves records or callers behind has changed an execution.
+    is_strict: bool,
+    owed: OwedCalls,
 }
 
 impl Walk {
@@ -72,6 +78,8 @@ impl Walk {
             counts: Counts::default(),
             log: Vec::new(),
             digests: Vec::new(),
+            is_strict: true,
+            owed: OwedCalls::default(),
         };
         walk.propose(Mutation::Bootstrap {
             cluster_id: "cluster".into(),
@@ -155,7 +163,12 @@ impl Walk {
             self.counts.commands(mutation);
         }
         let touched: Vec<_> = changes.keys().cloned().collect();
+        self.owed.note(&self.memory, mutation, &changes);
         self.memory.merge(changes);
+        self.is_strict &= self.step == 1
+            || meta(&self.memory)
+                .unwrap()
+                .follows(Rule::DeletionLeavesNothing);
         for key in touched {
             let record = self.memory.0.get(&key).cloned();
             if let Some(Record::Run(run)) = record.as_deref() {
@@ -196,8 +209,20 @@ impl Walk {
         completed
     }
 
-    fn check_all(&self) {
-        let violations = check_state(&self.memory).unwrap();
+    /// Returns the violations of the invariants that hold from engine version 4 on.
+    pub(crate) fn strict_violations(&self) -> Vec<String> {
+        [
+            check_state_strictly(&self.memory).unwrap(),
+            self.owed.lost(&self.memory),
+        ]
+        .concat()
+    }
+
+    pub(crate) fn check_all(&self) {
+        let violations = match self.is_strict {
+            true => self.strict_violations(),
+            false => check_state(&self.memory).unwrap(),
+        };
         assert!(violations.is_empty(), "step {}: {violations:#?}", self.step);
     }
 

@@ -104,6 +104,7 @@ impl state::Record for StateRecord {
             | Record::ClosedQueue(_)
             | Record::Quarantine(_)
             | Record::PinnedRun(_)
+            | Record::RoutingChange(_)
             | Record::IndexProgress(_) => 256,
             Record::Posting | Record::ExecutionCount(_) => 0,
         };

@@ -16,6 +16,7 @@ fn namespace() -> Namespace {
         state: 1,
         description: String::new(),
         owner_email: String::new(),
+        added: Default::default(),
         data: BTreeMap::new(),
         retention: crate::time::Span::seconds(1),
         search_attributes: [

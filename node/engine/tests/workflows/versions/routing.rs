@@ -246,3 +246,32 @@ fn a_change_of_routing_reads_a_large_run_once_and_pauses_for_many() {
     assert_eq!(versions.map(|it| most_read(it, 2, 30)), [60, 2, 0]);
     assert_eq!(versions.map(|it| most_read(it, 60, 1)), [60, 25, 0]);
 }
+
+#[test]
+fn a_change_of_routing_replaces_the_unfinished_scan_of_its_queue() {
+    let records_read = |version, changes: usize| {
+        let mut world = World::of_engine_version(version)
+            .unchecked()
+            .with_versions();
+        world.start();
+        let commands = (0..1_000).map(|id| activity(&id.to_string(), "other", false));
+        world.run_task("1", completion("1", PINNED, commands.collect()));
+        world.register("1", TaskKind::Activity, "other");
+        world.register("2", TaskKind::Activity, "other");
+        world.pass(0);
+        let mut read = 0;
+        // The activities are pinned, so each scan finds all of them in their list.
+        for build in ["2", "1"].iter().cycle().take(changes) {
+            world.change_deployment(super::DeploymentChange::SetCurrent(super::choice(build)));
+        }
+        while world.next_due().is_some_and(|(_, at)| at <= world.now) {
+            world.fire();
+            read += world.cost.read;
+        }
+        world.check();
+        assert!(world.gets_activity("1", "other"));
+        read
+    };
+    let scans = |version| records_read(version, 9) / records_read(version, 1);
+    assert_eq!([3, 4].map(scans), [9, 1]);
+}

@@ -1,6 +1,7 @@
 //! Limits the work of the due items that the leader proposes at once. Other calls wait behind them.
 
 use crate::budget::{MUTATION_STEPS, record_steps};
+use crate::callback;
 use crate::id::RunRef;
 use crate::mutation::delete_workflow_execution::SLICE_RECORDS;
 use crate::read::schedule::has_backfills;
@@ -12,6 +13,8 @@ use crate::tables::{Due, DueKind, Key, Record, Tables, keys, run_prefix};
 const LONG_ITEMS_MAX: usize = 4;
 /// A deletion reads each pending activity, whose size is unknown before. This assumes 256 KB.
 const ACTIVITY_STEPS: u64 = 1_000;
+/// One mutation fires or drops at most this many timers.
+const TIMERS_MAX: u64 = 500;
 
 /// One round of the leader's loop. Long work, deletions and the other items have a limit each, so
 /// that the first two delay no timer.
@@ -72,18 +75,25 @@ fn item_steps(tables: &dyn Tables, due: &Due) -> Result<u64, Fault> {
         .map(|id| keys::activity_key(&due.run, id));
     let mut steps = 0;
     for key in activity.into_iter().chain([keys::run_key(&due.run)]) {
-        let bytes = match tables.get(&key)?.as_deref() {
-            // A time-out copies the details into its event.
-            Some(record @ Record::Activity(activity)) => record
-                .payload_bytes()
-                .max(HEARTBEAT_DETAILS.bytes(activity)),
-            // The next run of the chain gets a copy of the parts.
-            Some(record @ Record::Run(run)) if due.kind == DueKind::RunTimeout => {
-                record.payload_bytes() + run.added.parts_apart.values().sum::<u64>()
-            }
-            Some(record) => record.payload_bytes(),
-            None => 0,
+        let Some(record) = tables.get(&key)? else {
+            continue;
         };
+        let mut bytes = record.payload_bytes();
+        if let Record::Activity(activity) = &*record {
+            // A time-out copies the details into its event.
+            bytes = bytes.max(HEARTBEAT_DETAILS.bytes(activity));
+        } else if let Record::Run(run) = &*record
+            && due.kind.activity().is_none()
+        {
+            // One item can fire or drop many timers, and flush the buffer.
+            let records = run.pending_timers.min(TIMERS_MAX) + run.buffered_count;
+            steps += 3 * records * record_steps(0);
+            bytes += run.buffered_bytes;
+            if due.kind == DueKind::RunTimeout {
+                // The next run of the chain gets a copy of the parts.
+                bytes += run.added.parts_apart.values().sum::<u64>();
+            }
+        }
         steps += 2 * record_steps(bytes);
     }
     Ok(steps)
@@ -106,6 +116,10 @@ fn deletion_steps(tables: &dyn Tables, run: &RunRef) -> Result<u64, Fault> {
         None if has_keys(run_prefix(run))? => (0, slice, 0),
         None => (0, 0, 0),
     };
-    let of_activities = (activities * ACTIVITY_STEPS).min(MUTATION_STEPS / LONG_ITEMS_MAX as u64);
-    Ok(record_steps(bytes) + records.min(slice) * record_steps(0) + of_activities)
+    // The slice pauses when it has spent a budget.
+    let of_activities = (activities * ACTIVITY_STEPS).min(MUTATION_STEPS);
+    let of_callbacks = callback::totals(tables, run)?.map_or(0, |it| {
+        record_steps(it.bytes) + 3 * it.count * record_steps(0)
+    });
+    Ok(record_steps(bytes) + records.min(slice) * record_steps(0) + of_activities + of_callbacks)
 }

@@ -1,17 +1,25 @@
 //! Calls beside large memos and heartbeat details read little. Each test also shows the cost under
 //! the rules of engine version 3, which lack that protection.
 
-use crate::workflows::requests::{activity, payloads, target};
-use crate::workflows::story::{start_request, timer};
+use crate::workflows::requests::{activity, payloads, setting, target};
+use crate::workflows::story::{command, start_request, timer};
 use crate::workflows::world::World;
+use steadfast_engine::budget::{Budget, SLICE_STEPS};
+use steadfast_engine::id::ExecutionKind;
 use steadfast_engine::mutation::{
     ActivityOperation, ActivitySelection, ActivityTarget, SelectedActivities,
 };
 use steadfast_engine::proto::Proto;
+use steadfast_engine::read::{
+    self,
+    visibility::{Candidate, Filter, Scan, Statement},
+};
 use steadfast_engine::round::Round;
 use steadfast_engine::tables::{Due, DueKind, Key};
 use steadfast_engine::{ENGINE_VERSION, Mutation, Record};
-use steadfast_proto::temporal::common::v1::Memo;
+use steadfast_proto::temporal::command::v1::{CancelTimerCommandAttributes, command::Attributes};
+use steadfast_proto::temporal::common::v1::{Memo, Payload, SearchAttributes};
+use steadfast_proto::temporal::enums::v1::{CommandType, EventType, IndexedValueType};
 use steadfast_proto::temporal::workflowservice::v1 as wire;
 
 pub(crate) const LARGE: usize = 1_000_000;
@@ -145,4 +153,114 @@ fn a_round_takes_all_small_items_but_few_large_or_long_ones() {
     assert_eq!(world.round_of(timers_behind), 26 + 256);
     let timers_behind = many(long).chain(many(timer_of("small")));
     assert_eq!(world.round_of(timers_behind), 4 + 256);
+}
+
+#[test]
+fn a_round_of_runs_with_many_timers_or_large_activities_stays_near_its_budget() {
+    let mut world = World::of_engine_version(3).unchecked();
+    for id in 0..20 {
+        world.start_id(&format!("timers-{id}"));
+        world.decide("q", (0..500).map(|id| timer(&id.to_string(), 1)).collect());
+    }
+    world.start();
+    world.decide("q", (0..100).map(activity).collect());
+    let item = |id: &str, kind| Due {
+        run: world.newest(id).run,
+        kind,
+    };
+    let (started_event_id, timer_id) = (5, "0".to_owned());
+    let kind = DueKind::UserTimer {
+        started_event_id,
+        timer_id,
+    };
+    // Each of these items fires 500 timers.
+    let timers = (0..20).map(|id| item(&format!("timers-{id}"), kind.clone()));
+    assert_eq!(world.round_of(timers), 7);
+    // Details of older rules can make one slice spend a whole budget.
+    let deletions = std::iter::repeat_n(item("main", DueKind::Retention), 20);
+    assert_eq!(world.round_of(deletions), 1);
+}
+
+#[test]
+fn a_task_that_cancels_many_fired_timers_reads_the_buffer_once() {
+    let records_read = |version| {
+        let mut world = World::of_engine_version(version).unchecked();
+        world
+            .call(setting("history.maximumBufferedEventsBatch", 1_000))
+            .unwrap();
+        world.start();
+        let ids = || (0..400).map(|id| id.to_string());
+        world.decide("q", ids().map(|id| timer(&id, 1)).collect());
+        world.signal("s").unwrap();
+        let task = world.task("q");
+        world.pass(2);
+        let cancel = |timer_id| {
+            let attributes =
+                Attributes::CancelTimerCommandAttributes(CancelTimerCommandAttributes { timer_id });
+            command(CommandType::CancelTimer, attributes)
+        };
+        world
+            .complete(&task.token, ids().map(cancel).collect())
+            .unwrap();
+        world.check();
+        assert_eq!(world.count("main", EventType::TimerCanceled), 400);
+        assert_eq!(world.count("main", EventType::TimerFired), 0);
+        world.cost.read / 400
+    };
+    let [before, now] = [3, ENGINE_VERSION].map(records_read);
+    assert!(before > 200 && now < 4, "{before} and {now}");
+}
+
+#[test]
+fn a_filter_with_many_conditions_splits_a_text_once() {
+    let mut world = World::without_checks();
+    let (namespace, attributes) = (
+        "default".to_owned(),
+        vec![("Note".to_owned(), IndexedValueType::Text.into())],
+    );
+    world
+        .call(Mutation::AddSearchAttributes {
+            namespace,
+            attributes,
+        })
+        .unwrap();
+    let words: Vec<_> = (0..400).map(|number| format!("w{number}")).collect();
+    let note = Payload {
+        metadata: [("encoding".to_owned(), "json/plain".into())].into(),
+        data: format!("{:?}", words.join(" ")).into(),
+        ..Payload::default()
+    };
+    let indexed_fields = [("Note".to_owned(), note)].into();
+    let request = wire::StartWorkflowExecutionRequest {
+        search_attributes: Some(SearchAttributes { indexed_fields }),
+        ..start_request()
+    };
+    world
+        .call(Mutation::StartWorkflowExecution(Proto(request)))
+        .unwrap();
+    let namespace = read::namespace::by_name(&world.memory, "default")
+        .unwrap()
+        .unwrap();
+    for (last, matches) in [(399, 1), (400, 0)] {
+        let conditions = (last..last + 2_000)
+            .rev()
+            .map(|number| format!("Note = 'w{number}'"));
+        let query = conditions.collect::<Vec<_>>().join(" OR ");
+        let kind = ExecutionKind::Workflow;
+        let filter = Filter::new(kind, &namespace, &Statement::parse(&query).unwrap()).unwrap();
+        let (mut scan, budget) = (
+            Scan::new(filter, kind, namespace.number, None),
+            Budget::new(u64::MAX),
+        );
+        let mut found = 0;
+        while !scan.is_at_end() {
+            let count = |_: &Candidate<'_>| {
+                found += 1;
+                Ok(())
+            };
+            scan.advance(&world.memory, &budget, count).unwrap();
+        }
+        assert_eq!(found, matches);
+        assert!(budget.used() < SLICE_STEPS, "{}", budget.used());
+    }
 }

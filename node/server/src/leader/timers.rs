@@ -136,8 +136,10 @@ pub(super) async fn run(core: &Core, office: &Office) {
                 .due_lag_micros
                 .store(micros, Ordering::Relaxed);
         }
-        let deletions = slices(core, alarm, deletions);
-        let mutations = firings(core, fires).into_iter().chain(deletions);
+        // Due items come first: those that wait stand before the timers in the index.
+        let mut round = Round::default();
+        let mut mutations = firings(core, &mut round, fires);
+        mutations.extend(slices(core, &mut round, alarm, deletions));
         if !propose(core, office, mutations).await {
             sleep(PAUSE).await;
         }
@@ -165,11 +167,10 @@ fn read_due_items(core: &Core, now: Timestamp) -> Result<Vec<Item>, Fault> {
 
 /// Returns the mutations that fire due items. An item without one stays due for the next round.
 /// A record that cannot be read here is reported when its mutation is applied.
-fn firings(core: &Core, items: Vec<Item>) -> Vec<Mutation> {
+fn firings(core: &Core, round: &mut Round, items: Vec<Item>) -> Vec<Mutation> {
     let view = core.view();
     let saves_room = core.is_disk_low()
         && namespace::meta(&view).is_ok_and(|meta| meta.follows(Rule::SchedulesWaitForRoom));
-    let mut round = Round::default();
     let firing = |(key, record): Item| {
         if saves_room && schedule::due_item(&record).is_some() {
             return Some(Mutation::FireScheduleOnLowDisk(key));
@@ -182,8 +183,13 @@ fn firings(core: &Core, items: Vec<Item>) -> Vec<Mutation> {
 }
 
 /// Returns the next slices of as many deletions as a round takes. The others wait for the next one.
-fn slices(core: &Core, alarm: &Alarm, mut runs: BTreeSet<RunRef>) -> Vec<Mutation> {
-    let (view, mut round, mut slices) = (core.view(), Round::default(), Vec::new());
+fn slices(
+    core: &Core,
+    round: &mut Round,
+    alarm: &Alarm,
+    mut runs: BTreeSet<RunRef>,
+) -> Vec<Mutation> {
+    let (view, mut slices) = (core.view(), Vec::new());
     while slices.len() < core.sizes.batch(FIRED_MAX)
         && let Some(run) = runs.first()
         && round.takes_deletion(&view, run).unwrap_or(true)
@@ -197,7 +203,7 @@ fn slices(core: &Core, alarm: &Alarm, mut runs: BTreeSet<RunRef>) -> Vec<Mutatio
 }
 
 /// Proposes all mutations. Returns false when none succeeded.
-async fn propose(core: &Core, office: &Office, mutations: impl Iterator<Item = Mutation>) -> bool {
+async fn propose(core: &Core, office: &Office, mutations: Vec<Mutation>) -> bool {
     let mut replies = Vec::new();
     for mutation in mutations {
         match core.propose(office, Class::Drains, mutation) {

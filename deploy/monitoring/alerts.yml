@@ -78,6 +78,11 @@ groups:
         labels: { severity: critical }
         annotations:
           summary: "The nodes of {{ $labels.job }} hold different states."
+      - alert: SteadfastFilesHealed
+        expr: time() - steadfast_last_healing_timestamp_seconds < 86400 and steadfast_last_healing_timestamp_seconds > 0
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.instance }} has healed damaged files. Check its disk."
       # A restart clears the time of the last backup, so the rule looks back. A new cluster gets two days.
       - alert: SteadfastBackupMissing
         expr: >-

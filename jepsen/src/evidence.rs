@@ -69,6 +69,8 @@ pub struct Observation {
     pub node: u64,
     /// The number of earlier starts of the node.
     pub life: u32,
+    /// How often the node has replaced a damaged log. Its term was in that log.
+    pub new_logs: u32,
     pub term: u64,
     /// Index of the last entry in its log.
     pub last: u64,

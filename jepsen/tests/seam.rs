@@ -3,6 +3,7 @@
 //! Time, disks, network and randomness all come from the seed. The trace contains each message
 //! between nodes, disk call, applied mutation and fired timer.
 
+mod healing;
 mod marks;
 mod retention;
 mod safety;

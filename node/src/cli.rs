@@ -206,7 +206,10 @@ pub fn run_built_from(commit: &str, args: Vec<OsString>) -> ExitCode {
         }
         Chosen::Demo(args) => demo::run(&args),
         Chosen::DemoWorker(args) => demo::work(args),
-        Chosen::Server(both) => server::run_with(both.args, both.more),
+        Chosen::Server(both) => {
+            let owns_process = std::env::args_os().eq(args);
+            server::run_with(both.args, both.more, owns_process)
+        }
         Chosen::Proxy(both) => proxy::run_with(both.args, both.more),
         Chosen::Cluster(args) => cluster::run_with(args),
         Chosen::Bench(both) => bench::run_with(both.args, both.more),

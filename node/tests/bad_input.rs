@@ -213,13 +213,15 @@ fn a_data_directory_is_one_nodes_and_whole_or_refused() {
         copy(&dir, &broken);
         let file = wait_for(&broken.join(name), part);
         flip(&file, offset);
-        let words = [&[file.to_str().unwrap(), "damaged", "--join"], words].concat();
+        let words = [&[file.to_str().unwrap(), "damaged"], words].concat();
         refused(&mut server(&broken, &[]), 1, &words);
     };
-    damaged("", "identity", 60, &[]);
-    damaged("state", "manifest", 20, &[]);
-    damaged("state", "delta-", 40, &[]);
-    damaged("log", "", 100, &["do not repair it"]);
+    // A single node has no member from which it could heal.
+    fs::remove_file(dir.join("IDENTITY.copy")).unwrap();
+    damaged("", "identity", 60, &["--join"]);
+    damaged("state", "manifest", 20, &["mounted", "restore a backup"]);
+    damaged("state", "delta-", 40, &["mounted", "restore a backup"]);
+    damaged("log", "", 100, &["do not repair it", "restore a backup"]);
 
     for (what, lost) in [("emptied", false), ("gone", true)] {
         let broken = folder.path().join(what);

@@ -12,6 +12,7 @@ mod everyday_calls;
 mod everything;
 mod fairness;
 mod generated_requests;
+mod healing;
 mod hello_world;
 mod http_api;
 mod leader_loss;

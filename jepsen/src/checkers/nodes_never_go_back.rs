@@ -59,6 +59,10 @@ fn forgotten(seen: &[&Observation]) -> Vec<String> {
     let mut known: Option<(u64, Duration)> = None;
     for two in seen.windows(2) {
         let (before, now) = (two[0], two[1]);
+        if before.new_logs != now.new_logs {
+            known = None;
+            continue;
+        }
         if known.is_none_or(|(term, _)| term < before.term) {
             known = Some((before.term, before.at));
         }

@@ -20,8 +20,6 @@ pub(super) const READY: Duration = Duration::from_secs(60);
 /// The time limit for a change of membership. A new node may have to copy a gigabyte first.
 const CHANGED: Duration = Duration::from_secs(240);
 const LOOK: Duration = Duration::from_millis(100);
-/// Part of the error of a node that refuses to run with its files.
-pub(super) const REFUSES: &str = "remove this node from the cluster";
 /// The number of the clients' address in the switch.
 const CLIENTS: u8 = 100;
 
@@ -170,7 +168,6 @@ impl Cluster {
     pub(super) fn forget(&mut self, at: usize) -> Result<(), TestMachineError> {
         self.hosts[at].kill()?;
         self.hosts[at].disk.wipe()?;
-        self.hosts[at].spoiled = false;
         if let Some(node) = self.hosts[at].node.take() {
             self.channels.addresses().nodes.remove(&node);
         }
@@ -209,8 +206,7 @@ impl Cluster {
         }
     }
 
-    /// Returns a violation for each node that ended without a reason. A node with damaged files may end
-    /// if its log says that it refuses to run.
+    /// Returns a violation for each node that ended without a reason.
     pub(super) fn unexpected_ends(&mut self) -> Vec<Violation> {
         let mut found = Vec::new();
         for at in 0..self.hosts.len() {
@@ -219,9 +215,6 @@ impl Cluster {
             {
                 let node = self.hosts[at].node.unwrap_or_default();
                 let words = self.last_words(node);
-                if self.hosts[at].spoiled && words.contains(REFUSES) {
-                    continue;
-                }
                 let what = format!("node {node} ended, {status}: {words}");
                 found.push(Violation::new("nodes_run", what));
             }

@@ -31,8 +31,6 @@ pub(super) struct Host {
     process: Option<Process>,
     /// Whether the process may end because of a fault.
     pub(super) may_end: bool,
-    /// Whether a fault damaged a file. The node may then refuse to run, immediately or later.
-    pub(super) spoiled: bool,
     pub(super) paused: bool,
     /// The newest engine version that the node's program supports.
     pub(super) engine_version: u32,
@@ -92,7 +90,6 @@ impl Host {
             node: None,
             process: None,
             may_end: false,
-            spoiled: false,
             paused: false,
             engine_version: ENGINE_VERSION,
             clock,

@@ -1,5 +1,5 @@
 //! Injects faults, alone or in pairs, and repairs them. Each round has a fault, a recovery and a pause.
-//! Files are damaged and disks are lost on one node at a time, and this node is repaired before the next
+//! Files are damaged on a minority, which must heal by itself. A lost disk is replaced before the next
 //! fault.
 
 mod callers;
@@ -12,7 +12,7 @@ mod restored;
 
 use super::TestMachineError;
 use super::caller_faults::Callers;
-use super::cluster::{Change, Cluster, READY, REFUSES};
+use super::cluster::{Change, Cluster, READY};
 use super::fault::Fault;
 use crate::evidence::Violation;
 use disks::{File, Harm};
@@ -220,17 +220,11 @@ impl Nemesis {
         }
         for at in self.cluster.occupied_hosts() {
             let node = self.cluster.hosts[at].node.unwrap_or_default();
-            if self.cluster.ready(at, READY).await? {
-                continue;
-            }
-            let words = self.cluster.last_words(node);
-            if !self.cluster.hosts[at].spoiled || !words.contains(REFUSES) {
+            if !self.cluster.ready(at, READY).await? {
+                let words = self.cluster.last_words(node);
                 let what = format!("node {node} does not start again: {words}");
                 return Err(Violation::new("nodes_start", what).into());
             }
-            let words = words.rsplit("steadfast: ").next().unwrap_or_default();
-            self.note(format!("node {node} refuses: {words}"));
-            self.replace(at).await?;
         }
         self.check_nodes()
     }
@@ -256,13 +250,6 @@ impl Nemesis {
             self.cluster.start_node(at, node)?;
         }
         Ok(())
-    }
-
-    /// Adds a note to the description of the last fault.
-    fn note(&mut self, what: String) {
-        if let Some(event) = self.events.last_mut() {
-            event.what = format!("{}; {what}", event.what);
-        }
     }
 
     fn leader(&self) -> Option<usize> {
@@ -363,6 +350,7 @@ impl Nemesis {
             Fault::DiskErrors => self.disk_errors(),
             Fault::FullDisk => self.full_disk(),
             Fault::LowDisk => self.low_disk(),
+            Fault::LowDisks => self.low_disks(),
             Fault::SlowDisk => self.slow_disk(),
             Fault::FlipLog => self.spoil(File::Log, Harm::Flip),
             Fault::FlipBase => self.spoil(File::Base, Harm::Flip),

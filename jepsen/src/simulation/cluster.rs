@@ -12,12 +12,14 @@ use steadfast_engine::budget::{BUDGET_KEY, MUTATION_STEPS};
 use steadfast_engine::{ENGINE_VERSION, Timestamp};
 use steadfast_raft::{RaftNode, Timing};
 use steadfast_server::entropy::SeededEntropy;
+use steadfast_server::node::heal::{Healed, heal_stopped};
 use steadfast_server::node::{Environment, Node, NodeOptions, StartError, Threads};
 use steadfast_server::shard::{Seed, Shard};
 use steadfast_server::sizes::Sizes;
 use steadfast_storage::disk::{CrashLoss, SimulatedDisk};
 use steadfast_storage::state::MemoryIndexFactory;
 use tokio::sync::watch;
+use tokio::task::JoinHandle;
 use tokio::time::{Instant, sleep, timeout};
 use tokio_util::sync::CancellationToken;
 
@@ -241,6 +243,33 @@ impl Cluster {
     pub async fn restart(&mut self, crashed: Crashed) -> Result<(), StartError> {
         let Crashed { id, disk, clock } = crashed;
         self.trace.line(|| format!("start of {id}"));
+        let (options, environment, disk) = self.new_life(id, disk, &clock);
+        let node = Node::start_with(options, environment).await?;
+        self.network.listen(&name(id), node.raft().inbound());
+        let access = NodeAccess {
+            shard: node.shard().clone(),
+            raft: node.raft().clone(),
+            life: CancellationToken::new(),
+            held: watch::Sender::new(false),
+        };
+        self.doors.lock().insert(id, access);
+        self.machines.insert(id, Machine { node, disk, clock });
+        Ok(())
+    }
+
+    /// Lets a stopped machine check and heal its files, in the background.
+    pub fn heal_files(&mut self, crashed: &Crashed) -> JoinHandle<Result<Healed, StartError>> {
+        let (options, environment, _) =
+            self.new_life(crashed.id, crashed.disk.clone(), &crashed.clock);
+        tokio::spawn(async move { heal_stopped(&options, &environment).await })
+    }
+
+    fn new_life(
+        &mut self,
+        id: u64,
+        disk: SimulatedDisk,
+        clock: &Arc<WrongClock>,
+    ) -> (NodeOptions, Environment, SimulatedDisk) {
         self.lives += 1;
         let disk = self.trace.disk(id, disk);
         let options = NodeOptions {
@@ -274,17 +303,7 @@ impl Cluster {
             timing: Timing::default(),
             sizes: self.sizes,
         };
-        let node = Node::start_with(options, environment).await?;
-        self.network.listen(&name(id), node.raft().inbound());
-        let access = NodeAccess {
-            shard: node.shard().clone(),
-            raft: node.raft().clone(),
-            life: CancellationToken::new(),
-            held: watch::Sender::new(false),
-        };
-        self.doors.lock().insert(id, access);
-        self.machines.insert(id, Machine { node, disk, clock });
-        Ok(())
+        (options, environment, disk)
     }
 
     /// Returns the access to all running nodes.
@@ -465,7 +484,7 @@ async fn end(network: &SimulatedNetwork, id: u64, node: &Node) {
 }
 
 /// The remains of a machine after a crash or stop, from which it can start again.
-#[derive(Debug)]
+#[derive(Debug, Clone)]
 pub struct Crashed {
     pub id: u64,
     disk: SimulatedDisk,
@@ -473,6 +492,11 @@ pub struct Crashed {
 }
 
 impl Crashed {
+    /// Cuts the power of a machine that heals, or whose start has failed.
+    pub fn crash_again(&mut self, loss: CrashLoss) {
+        self.disk = self.disk.crash(loss);
+    }
+
     /// Frees the space on the disk.
     pub fn make_room(&self) {
         self.disk.leave_free(u64::MAX);

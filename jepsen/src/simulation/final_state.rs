@@ -94,7 +94,7 @@ fn runs(view: &View, rows: Vec<Row>, evidence: &mut Evidence) -> Result<(), Viol
 }
 
 /// Reads all records of each view. Returns `None` if a read finds the damage of a disk:
-/// that node must stop, and a new one replaces it.
+/// that node must stop and heal.
 fn read_replicas(
     nemesis: &Nemesis,
     views: &[(u64, View)],

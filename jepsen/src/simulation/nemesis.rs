@@ -1,9 +1,10 @@
 //! Injects faults and repairs them, within the limits that a cluster must survive. Apart from a power
 //! loss of all machines, more machines than a quorum can spare are rarely unavailable at once, and only
-//! for a while. At most one disk is damaged or lost at a time, until a new node has replaced its node.
+//! for a while. At most one disk is damaged or lost at a time, until its node has healed or is replaced.
 
 mod bring;
 mod disks;
+mod healing;
 mod links;
 mod logs;
 mod members;
@@ -40,8 +41,8 @@ enum Ailment {
     Dies(CrashLoss),
     /// The disk is full or nearly full. The node may stop. At its next start the disk has space again.
     Full,
-    /// The disk has wrong data, or will have. If the node finds the damage, a new node replaces it. The
-    /// node may never find the damage.
+    /// The disk has wrong data, or will have. If the node finds the damage, it heals. The node may
+    /// never find the damage.
     Damaged,
 }
 
@@ -65,6 +66,7 @@ pub struct Nemesis {
     upgrade: Option<Upgrade>,
     /// The member whose disk is damaged or lost.
     damaged: Option<u64>,
+    healing: Option<healing::Healing>,
     /// Removed nodes that still run and must end.
     leaving: BTreeSet<u64>,
     /// The id of the next new node. Ids are never reused.
@@ -113,6 +115,7 @@ impl Nemesis {
             changing: None,
             upgrade: None,
             damaged: None,
+            healing: None,
             leaving: BTreeSet::new(),
             next_id,
             looks: Arc::default(),
@@ -299,11 +302,7 @@ impl Nemesis {
         }
         match self.sick.get(&id).copied() {
             Some(Ailment::Dies(loss)) => self.crash_node(id, loss).await,
-            Some(Ailment::Full) => self.crash_node(id, CrashLoss::Nothing).await,
-            Some(Ailment::Damaged) => {
-                drop(self.cluster.crash(id, CrashLoss::Nothing).await);
-                self.replace_damaged_node(id).await?;
-            }
+            Some(Ailment::Full | Ailment::Damaged) => self.crash_node(id, CrashLoss::Nothing).await,
             None => {
                 let what = format!("node {id} cannot go on: {reason}");
                 return Err(Violation::new("nodes_run", what));
@@ -312,29 +311,32 @@ impl Nemesis {
         Ok(())
     }
 
-    async fn restart_node(&mut self, crashed: Crashed) -> Result<(), Violation> {
+    async fn restart_node(&mut self, mut crashed: Crashed) -> Result<(), Violation> {
         let id = crashed.id;
-        if self.sick.get(&id) == Some(&Ailment::Full) {
-            crashed.make_room();
+        let was_full = self.sick.get(&id) == Some(&Ailment::Full);
+        if was_full {
             self.sick.remove(&id);
         }
-        let Err(error) = self.cluster.restart(crashed).await else {
+        // The disks of stopped machines have missed the repair.
+        if was_full || self.mend_at.is_none() || self.is_damaged(id) {
+            crashed.make_room();
+        }
+        if self.is_damaged(id) && !self.go_on_healing(&mut crashed).await? {
+            self.down.push((Instant::now(), crashed));
+            return Ok(());
+        }
+        let Err(error) = self.cluster.restart(crashed.clone()).await else {
             return Ok(());
         };
         self.trace.line(|| format!("{id} does not start: {error}"));
         if self.is_damaged(id) {
-            return self.replace_damaged_node(id).await;
+            // A wrong read has met the start.
+            crashed.crash_again(CrashLoss::Nothing);
+            self.down.push((Instant::now(), crashed));
+            return Ok(());
         }
         let what = format!("node {id} does not start: {error}");
         Err(Violation::new("nodes_start", what))
-    }
-
-    /// Replaces a node that refuses to run with its damaged disk, as an operator would.
-    async fn replace_damaged_node(&mut self, id: u64) -> Result<(), Violation> {
-        self.sick.remove(&id);
-        self.watched.ends(id);
-        self.count_situation(Situation::DamageFound);
-        self.replace(id).await
     }
 
     fn count_situation(&mut self, situation: Situation) {

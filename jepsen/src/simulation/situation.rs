@@ -25,7 +25,7 @@ pub enum Situation {
     RetryOfDone,
     /// A worker completed an attempt after a later attempt had been handed out.
     AnswerForSuperseded,
-    /// A node refused to run with a damaged disk.
+    /// A node has healed a damaged file.
     DamageFound,
     /// The cluster refused new work because a disk was nearly full.
     DiskLow,

@@ -43,7 +43,7 @@ pub enum Fault {
     Pause,
     /// Makes the clocks of one machine too fast or too slow. It is the machine of [`Fault::ClockJump`].
     ClockDrift,
-    /// Fills a disk completely or nearly.
+    /// Fills a disk completely or nearly, or all disks nearly.
     DiskFull,
     /// Flips one bit of a file.
     BitFlip,

@@ -16,10 +16,10 @@ use steadfast_storage::disk::CrashLoss;
 use tokio::time::sleep;
 
 /// Longer than the time between marks, and than the reaction to a mark.
-const MARK_WAIT: Duration = Duration::from_secs(40);
+pub(super) const MARK_WAIT: Duration = Duration::from_secs(40);
 
 /// Starts a cluster in which the workflow `order` has completed and a mark was taken.
-async fn start_with_order(seed: u64, trace: &Trace) -> (Cluster, Client) {
+pub(super) async fn start_with_order(seed: u64, trace: &Trace) -> (Cluster, Client) {
     let cluster = start_three_nodes(seed, trace).await;
     let client = Client::new(cluster.nodes().clone(), trace);
     client.work();
@@ -32,7 +32,7 @@ async fn start_with_order(seed: u64, trace: &Trace) -> (Cluster, Client) {
     (cluster, client)
 }
 
-fn shard(cluster: &Cluster, id: u64) -> Shard {
+pub(super) fn shard(cluster: &Cluster, id: u64) -> Shard {
     cluster.nodes().get(id).unwrap().shard
 }
 
@@ -58,7 +58,7 @@ fn corrupt(shard: &Shard) {
     shard.store().merge(vec![(key, None)], applied);
 }
 
-fn metric(shard: &Shard, name: &str) -> u64 {
+pub(super) fn metric(shard: &Shard, name: &str) -> u64 {
     let mut page = Page::default();
     shard.render(&mut page);
     let page = page.done();
@@ -225,6 +225,70 @@ async fn full_disk(seed: u64, trace: Trace) {
 #[test]
 fn a_node_whose_disk_is_full_stops_in_order() {
     trace_of(4, |trace| full_disk(4, trace));
+}
+
+/// All disks are full. No node stops, deletions go on, and workers go on when there is room.
+#[test]
+fn nodes_whose_disks_are_all_full_stay_up_and_start_again() {
+    trace_of(6, async |trace| {
+        let (mut cluster, client) = start_with_order(6, &trace).await;
+        client.start("timer", "timer").await;
+        let all_have_free =
+            |cluster: &Cluster, free| (1..=3).for_each(|id| cluster.fill_disk(id, free));
+        all_have_free(&cluster, 32 << 20);
+        sleep(Duration::from_secs(5)).await;
+        for id in 1..=3 {
+            let stopped = cluster.stop_one(id).await;
+            cluster.restart(stopped).await.unwrap();
+            sleep(Duration::from_secs(5)).await;
+        }
+        let leader = shard(&cluster, cluster.leader(None).await);
+        let deletion =
+            Mutation::DeleteWorkflowExecution(steadfast_engine::mutation::ExecutionTarget {
+                namespace: "default".into(),
+                workflow_id: "order".into(),
+                run_id: String::new(),
+            });
+        leader
+            .propose(Class::Drains, deletion)
+            .await
+            .unwrap()
+            .unwrap();
+        sleep(Duration::from_secs(600)).await;
+        assert_eq!(cluster.failures(), []);
+        assert_eq!(history(&leader, "order"), None);
+        let completed = || has_events(&cluster, "timer", EventType::WorkflowExecutionCompleted, 1);
+        assert!(has_events(&cluster, "timer", EventType::TimerFired, 1).is_some());
+        assert_eq!(completed(), None);
+
+        all_have_free(&cluster, u64::MAX);
+        eventually("the workflow completes", completed).await;
+        cluster.stop().await;
+    });
+}
+
+/// The leader has room, but it has no majority without a full disk.
+#[test]
+fn the_disks_of_the_followers_count_when_the_leader_needs_them() {
+    trace_of(7, async |trace| {
+        let (cluster, _client) = start_with_order(7, &trace).await;
+        let leader = cluster.leader(None).await;
+        let mut answers = Vec::new();
+        for follower in (1..=3).filter(|id| *id != leader) {
+            cluster.fill_disk(follower, 400 << 20);
+            sleep(Duration::from_secs(5)).await;
+            let (key, value) = ("any".to_owned(), Some("1".to_owned()));
+            let any = Mutation::SetConfig { key, value };
+            answers.push(
+                shard(&cluster, leader)
+                    .propose(Class::Fills, any)
+                    .await
+                    .err(),
+            );
+        }
+        assert_eq!(answers, [None, Some(Unavailable::DiskLow)]);
+        cluster.stop().await;
+    });
 }
 
 /// After an orderly stop, the files of a leader contain everything that it had applied.

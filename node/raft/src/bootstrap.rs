@@ -42,8 +42,8 @@ pub enum BootstrapError {
     /// The cluster knows this node's id with another data directory.
     #[error(
         "the cluster knows node {0} with another data directory: check the path of --data-dir, \
-         and that its volume is mounted. Only if the disk is lost: remove node {0} from the cluster, empty the --data-dir, then \
-         start this one with a new id and --join"
+         and that its volume is mounted. Only if the disk is lost: remove node {0} from the \
+         cluster, empty the --data-dir, then start this one with a new id and --join"
     )]
     IdentityLost(NodeId),
     /// The cluster refuses this node.

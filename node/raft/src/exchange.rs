@@ -67,6 +67,12 @@ pub trait StatusExchange: Send + Sync + Debug + 'static {
     }
     /// Receives a peer's report. Older programs send none.
     fn reported(&self, _from: NodeId, _report: Bytes) {}
+    /// Returns false if this node's state may be wrong, so that no peer should copy it.
+    fn is_sound(&self) -> bool {
+        true
+    }
+    /// Asks a leader for a new durable snapshot.
+    fn propose_mark(&self) {}
 }
 
 /// A status exchange that sends an empty status and ignores the peers' statuses.

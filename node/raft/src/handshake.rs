@@ -1,5 +1,6 @@
 //! The handshake at the start of a lane. Checks that the two nodes belong together.
 
+use crate::config::RaftOptions;
 use crate::exchange::StatusExchange;
 use crate::peer::{NodeId, uuid_bytes, uuid_from};
 use crate::transport::{CONNECT_TIMEOUT, Lane, LinkError, RefusedReason, Transport, Wire};
@@ -33,6 +34,19 @@ pub(crate) struct Identity {
     pub(crate) node_id: NodeId,
     pub(crate) node_uuid: Uuid,
     pub(crate) members: Directory,
+}
+
+impl Identity {
+    pub(crate) fn of(options: &RaftOptions, status: Arc<dyn StatusExchange>) -> Identity {
+        Identity {
+            cluster_name: options.cluster_name.clone(),
+            status,
+            group: options.group,
+            node_id: options.node_id,
+            node_uuid: options.peer.node_uuid,
+            members: Directory::default(),
+        }
+    }
 }
 
 /// Finds the members' addresses in the newest membership, once Raft runs.
@@ -72,7 +86,7 @@ pub(crate) struct Target {
     pub(crate) node_uuid: Uuid,
 }
 
-fn refused(reason: RefusedReason, message: String) -> LinkError {
+pub(crate) fn refused(reason: RefusedReason, message: String) -> LinkError {
     LinkError::Refused { reason, message }
 }
 
@@ -262,7 +276,7 @@ fn check_hello(
         let message = format!("node {} must not connect to itself", me.node_id);
         return Err((RefusedReason::Self_, message));
     }
-    let by_address = hello.to == ANY_NODE && hello.lane == Lane::Control.number();
+    let by_address = hello.to == ANY_NODE && hello.lane != Lane::Append.number();
     if hello.to != me.node_id && !by_address {
         let message = format!("this is node {}, not node {}", me.node_id, hello.to);
         return Err((RefusedReason::Node, message));

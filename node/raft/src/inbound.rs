@@ -4,7 +4,9 @@ use crate::exchange::{self, Exchanger};
 use crate::handshake::{self, Caller, Identity};
 use crate::log_store::LogStore;
 use crate::membership::{self, MembershipError};
+use crate::network::Network;
 use crate::peer::{NodeId, Peer};
+use crate::read_index::ReadIndex;
 use crate::snapshot_receive::{self, SnapshotProgress, Transfers};
 use crate::state_machine::Machine;
 use crate::transport::{LANE_FRAMES, Lane, LinkError, RefusedReason, Wire};
@@ -52,6 +54,8 @@ pub(crate) struct Served {
     pub(crate) changing: Arc<tokio::sync::Mutex<()>>,
     /// Reports each heartbeat.
     pub(crate) heartbeats: Arc<Notify>,
+    pub(crate) network: Network,
+    pub(crate) reads: ReadIndex,
 }
 
 #[derive(Debug)]
@@ -146,16 +150,14 @@ impl Shared {
         match caller.lane {
             Lane::Append => self.append(wire).await,
             Lane::Control => self.control(wire, &caller).await,
-            Lane::Snapshot => {
-                snapshot_receive::receive(
-                    wire,
-                    &self.served.raft,
-                    &self.served.machine,
-                    &self.served.log,
-                    &self.transfers,
-                )
-                .await
-            }
+            Lane::Snapshot => match snapshot_receive::next(&mut wire).await {
+                Ok(Body::Fetch(request)) => {
+                    crate::heal::serve(wire, &self.served, caller.node_id, request).await;
+                }
+                first => {
+                    snapshot_receive::receive(wire, first, &self.served, &self.transfers).await
+                }
+            },
         }
     }
 
@@ -299,10 +301,11 @@ impl Served {
         let me = self.identity.node_id;
         let reason = format!(
             "node {me} has acknowledged entry {index} of the log and does not have it: its disk has \
-             forgotten what it had synced, so the node must not run under this id again; remove it \
-             from the cluster (`steadfast cluster remove --member {me}`) and start one with a new \
-             --node-id, an empty --data-dir and --join"
+             forgotten what it had synced. The node heals its log at its next start; check its disk"
         );
+        if let Err(error) = self.network.holds.log().note_loss() {
+            tracing::error!(%error, "the loss is not noted; replace this node");
+        }
         self.watchdog.fail(reason.clone());
         LinkError::Failed(reason)
     }

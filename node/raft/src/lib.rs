@@ -22,6 +22,7 @@ mod exchange;
 #[doc(hidden)]
 pub mod fuzz;
 mod handshake;
+pub mod heal;
 mod inbound;
 mod leadership;
 mod link;

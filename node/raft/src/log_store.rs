@@ -58,6 +58,10 @@ impl LogStore {
         entries.into_iter().map(encoding::from_log_entry).collect()
     }
 
+    pub(crate) fn last(&self) -> Option<Position> {
+        self.log.last()
+    }
+
     /// Returns whether the log has all entries after `position`.
     pub(crate) fn has_entries_after(&self, position: Position) -> bool {
         self.log
@@ -66,7 +70,7 @@ impl LogStore {
     }
 
     /// Returns the part of a range that the log holds.
-    fn clamp_range(&self, range: &impl RangeBounds<u64>) -> (u64, u64) {
+    pub(crate) fn clamp_range(&self, range: &impl RangeBounds<u64>) -> (u64, u64) {
         let from = match range.start_bound() {
             Bound::Included(from) => *from,
             Bound::Excluded(from) => from.saturating_add(1),

@@ -383,15 +383,13 @@ async fn start(
     assert!(!options.peer.node_uuid.is_nil(), "a node has an identity");
     let config = Arc::new(valid_config(&options)?);
     let (machine, machine_ended) = Machine::start(options.apply, machine)?;
-    let links = Links::new(identity_of(&options, &status), transport);
+    let links = Links::new(Identity::of(&options, status.clone()), transport);
     let watchdog = Watchdog::current();
     let network = network_of(&options, &links, &log);
     let log = LogStore::new(log);
     let (store, state) = (log.clone(), machine.clone());
-    let raft = Raft::new(options.node_id, config, network.clone(), store, state);
-    let raft = raft
-        .await
-        .map_err(|error| StartError::Storage(error.to_string()))?;
+    let raft = Raft::new(options.node_id, config, network.clone(), store, state).await;
+    let raft = raft.map_err(|error| StartError::Storage(error.to_string()))?;
     links.identity.members.0.get_or_init(|| raft.metrics());
 
     let (stopping, is_stopping) = watch::channel(false);
@@ -414,7 +412,10 @@ async fn start(
         watchdog: watchdog.clone(),
         changing: changing.clone(),
         heartbeats: Arc::default(),
+        network: network.clone(),
+        reads: ReadIndex::start(raft.clone()),
     };
+    let reads = served.reads.clone();
     let (own, heartbeats) = ((options.node_id, options.timing), served.heartbeats.clone());
     let paces = crate::pace::run(raft.clone(), own, leadership_now.clone(), heartbeats);
     let inbound = Inbound::new(served, options.seed ^ INBOUND_SEEDS, is_stopping);
@@ -426,8 +427,8 @@ async fn start(
         watchdog.task("exchange", exchanges).abort_handle(),
         watchdog.task("pace", paces).abort_handle(),
     ];
-    let inner = Inner {
-        reads: ReadIndex::start(raft.clone()),
+    let inner = Arc::new(Inner {
+        reads,
         options,
         raft,
         machine,
@@ -444,8 +445,7 @@ async fn start(
         changing,
         tasks,
         machine_ended: Mutex::new(Some(machine_ended)),
-    };
-    let inner = Arc::new(inner);
+    });
     Ok(RaftNode { inner })
 }
 
@@ -467,15 +467,4 @@ async fn is_new(raft: &Raft) -> Result<bool, StartError> {
 fn valid_config(options: &RaftOptions) -> Result<openraft::Config, StartError> {
     let config = options.config().validate();
     config.map_err(|error| StartError::Settings(error.to_string()))
-}
-
-fn identity_of(options: &RaftOptions, status: &Arc<dyn StatusExchange>) -> Identity {
-    Identity {
-        cluster_name: options.cluster_name.clone(),
-        status: status.clone(),
-        group: options.group,
-        node_id: options.node_id,
-        node_uuid: options.peer.node_uuid,
-        members: Default::default(),
-    }
 }

@@ -1,12 +1,13 @@
 //! The receiving side of a snapshot.
 
-use crate::apply_thread::blocking;
+use crate::apply_thread::{ApplyMode, blocking};
 use crate::encoding;
+use crate::inbound::Served;
 use crate::log_store::LogStore;
 use crate::machine::{MissingFile, SnapshotStage, WholeSnapshot};
 use crate::state_machine::{Machine, SnapshotData};
 use crate::transport::{LinkError, Wire};
-use crate::types::{Raft, Snapshot, SnapshotMeta, Vote};
+use crate::types::{Snapshot, SnapshotMeta, Vote};
 use crate::wire::{self, Body, frame};
 use bytes::Bytes;
 use futures::StreamExt;
@@ -68,15 +69,15 @@ impl Drop for Turn<'_> {
     }
 }
 
-/// Receives a snapshot and installs it. Reports a failure to the sender.
+/// Receives a snapshot and installs it, after the lane's `first` frame. Reports a failure to the
+/// sender.
 pub(crate) async fn receive(
     mut wire: Wire,
-    raft: &Raft,
-    machine: &Machine,
-    log: &LogStore,
+    first: Result<Body, LinkError>,
+    served: &Served,
     transfers: &Transfers,
 ) {
-    let last = match transfer(&mut wire, raft, machine, log, transfers).await {
+    let last = match transfer(&mut wire, first, served, transfers).await {
         Ok(vote) => Body::Installed(proto::SnapshotInstalled {
             vote: Some(wire::vote_to(&vote)),
         }),
@@ -94,7 +95,7 @@ pub(crate) async fn receive(
     drop(timeout(IDLE_TIMEOUT, wire.receiver.next()).await);
 }
 
-async fn next(wire: &mut Wire) -> Result<Body, LinkError> {
+pub(crate) async fn next(wire: &mut Wire) -> Result<Body, LinkError> {
     match timeout(IDLE_TIMEOUT, wire.receiver.next()).await {
         Ok(frame) => frame.and_then(|frame| frame.body).ok_or(LinkError::Broken),
         Err(_) => Err(LinkError::Timeout(IDLE_TIMEOUT)),
@@ -107,7 +108,10 @@ fn failed(error: &dyn std::fmt::Display) -> LinkError {
 
 /// Does work whose time grows with the state, and keeps the sender from timing out meanwhile. The
 /// work goes on if the lane breaks.
-async fn reporting<T>(sender: &mpsc::Sender<proto::Frame>, work: impl Future<Output = T>) -> T {
+pub(crate) async fn reporting<T>(
+    sender: &mpsc::Sender<proto::Frame>,
+    work: impl Future<Output = T>,
+) -> T {
     let mut work = std::pin::pin!(work);
     loop {
         if let Ok(result) = timeout(REPORT_INTERVAL, &mut work).await {
@@ -121,12 +125,12 @@ async fn reporting<T>(sender: &mpsc::Sender<proto::Frame>, work: impl Future<Out
 
 async fn transfer(
     wire: &mut Wire,
-    raft: &Raft,
-    machine: &Machine,
-    log: &LogStore,
+    first: Result<Body, LinkError>,
+    served: &Served,
     transfers: &Transfers,
 ) -> Result<Vote, LinkError> {
-    let Body::Offer(offer) = next(wire).await? else {
+    let (raft, machine, log) = (&served.raft, &served.machine, &served.log);
+    let Body::Offer(offer) = first? else {
         return Err(LinkError::Protocol(
             "a snapshot without an offer".to_owned(),
         ));
@@ -210,6 +214,16 @@ async fn receive_files(
         .stage(manifest)
         .await
         .map_err(|error| failed(&error))?;
+    receive_staged(wire, machine.mode(), stage, |progress| turn.show(progress)).await
+}
+
+/// Asks for the missing files of a stage, receives them and checks them.
+pub(crate) async fn receive_staged(
+    wire: &mut Wire,
+    mode: ApplyMode,
+    stage: Box<dyn SnapshotStage>,
+    show: impl Fn(SnapshotProgress),
+) -> Result<WholeSnapshot, LinkError> {
     let files = stage.missing();
     let want = files.iter().map(|file| proto::snapshot_want::MissingFile {
         name: file.name.clone(),
@@ -220,15 +234,15 @@ async fn receive_files(
         files: want.collect(),
     };
     send(wire, Body::Want(want)).await?;
-    let stage = fill(wire, machine, stage, &files, turn).await?;
-    let checked = blocking(machine.mode(), move || stage.finish());
+    let stage = fill(wire, mode, stage, &files, show).await?;
+    let checked = blocking(mode, move || stage.finish());
     reporting(&wire.sender, checked)
         .await
         .map_err(|error| failed(&error))?
         .map_err(|error| failed(&error))
 }
 
-async fn send(wire: &mut Wire, body: Body) -> Result<(), LinkError> {
+pub(crate) async fn send(wire: &mut Wire, body: Body) -> Result<(), LinkError> {
     match timeout(IDLE_TIMEOUT, wire.sender.send(frame(body))).await {
         Ok(Ok(())) => Ok(()),
         Ok(Err(_)) => Err(LinkError::Broken),
@@ -238,10 +252,10 @@ async fn send(wire: &mut Wire, body: Body) -> Result<(), LinkError> {
 
 async fn fill(
     wire: &mut Wire,
-    machine: &Machine,
+    mode: ApplyMode,
     mut stage: Box<dyn SnapshotStage>,
     files: &[MissingFile],
-    turn: &Turn<'_>,
+    show: impl Fn(SnapshotProgress),
 ) -> Result<Box<dyn SnapshotStage>, LinkError> {
     let mut progress = SnapshotProgress::default();
     for file in files {
@@ -249,7 +263,7 @@ async fn fill(
         progress.needed_bytes = progress.needed_bytes.saturating_add(file.length);
         progress.received_bytes += file.offset;
     }
-    turn.show(progress);
+    show(progress);
     let mut chunks = 0;
     for (number, file) in (0u32..).zip(files) {
         let mut offset = file.offset;
@@ -265,7 +279,7 @@ async fn fill(
                 return Err(LinkError::Protocol("a chunk out of order".to_owned()));
             }
             let name = file.name.clone();
-            stage = blocking(machine.mode(), move || {
+            stage = blocking(mode, move || {
                 stage
                     .write(&name, chunk.offset, &chunk.bytes)
                     .map(|()| stage)
@@ -274,7 +288,7 @@ async fn fill(
             .map_err(|error| failed(&error))?
             .map_err(|error| failed(&error))?;
             progress.received_bytes += end - offset;
-            turn.show(progress);
+            show(progress);
             offset = end;
             chunks += 1;
             send(wire, Body::Received(proto::SnapshotReceived { chunks })).await?;

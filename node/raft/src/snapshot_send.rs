@@ -6,6 +6,7 @@ use crate::handshake::{self, Target};
 use crate::log_hold::STALL_LIMIT;
 use crate::machine::SnapshotFiles;
 use crate::network::Network;
+use crate::peer::NodeId;
 use crate::state_machine::{CHUNK_BYTES, SnapshotData};
 use crate::transport::{Lane, LinkError, Wire};
 use crate::types::{Snapshot, Vote};
@@ -30,8 +31,8 @@ const RESUME_PAUSE: Duration = Duration::from_millis(250);
 
 /// Sends a snapshot, waits for its installation, and returns the peer's vote. With `rebuild`, the
 /// snapshot replaces a wrong state, even if the peer has already applied its entries. When the peer
-/// cannot use the snapshot, this node checks its own files. If they are damaged, this node stops,
-/// so that another node leads and sends its own snapshot.
+/// cannot use the snapshot, this node checks its own files. If they are damaged, this node stops
+/// to heal them, and another node leads and sends its own snapshot.
 ///
 /// A transfer that makes progress continues after a broken link, with the same snapshot: after a
 /// merge, a newer one has none of the files that the peer has received.
@@ -42,28 +43,9 @@ pub(crate) async fn send(
     snapshot: Snapshot,
     rebuild: bool,
 ) -> Result<Vote, LinkError> {
-    let SnapshotData::Files(files) = snapshot.snapshot else {
-        return Err(LinkError::Protocol(
-            "a received snapshot cannot be sent".to_owned(),
-        ));
-    };
-    let offer = proto::SnapshotOffer {
-        vote: Some(wire::vote_to(&vote)),
-        last_log_id: snapshot.meta.last_log_id.as_ref().map(wire::log_id_to),
-        membership: encoding::stored_membership_bytes(&snapshot.meta.last_membership),
-        manifest: files.manifest.clone(),
-        rebuild,
-    };
-    let mut sending = Sending {
-        network,
-        target,
-        offer,
-        files,
-        progress_at: None,
-        least_wanted: u64::MAX,
-    };
+    let mut sending = Sending::new(network, target.node_id, vote, snapshot, rebuild)?;
     loop {
-        match sending.attempt().await {
+        match sending.attempt(target).await {
             Err(
                 error @ (LinkError::Broken | LinkError::Timeout(_) | LinkError::Unreachable(_)),
             ) if sending
@@ -73,23 +55,28 @@ pub(crate) async fn send(
                 tracing::debug!(peer = target.node_id, %error, "the snapshot continues soon");
                 sleep(RESUME_PAUSE).await;
             }
-            // A peer that refuses the offer has seen no file, so there is nothing to check then.
-            Err(error @ LinkError::Failed(_)) if sending.least_wanted < u64::MAX => {
-                let source = sending.files.source;
-                if let Ok(checked) = blocking(network.mode, move || source.check()).await {
-                    network.watchdog.fail_on_error(checked);
-                }
-                return Err(error);
-            }
-            result => return result,
+            result => return sending.end(result).await,
         }
     }
+}
+
+/// Sends a snapshot on the lane of a peer that has asked for one. That peer asks again after a failure.
+pub(crate) async fn answer(
+    network: &Network,
+    wire: Wire,
+    peer: NodeId,
+    vote: Vote,
+    snapshot: Snapshot,
+) -> Result<(), LinkError> {
+    let mut sending = Sending::new(network, peer, vote, snapshot, true)?;
+    let result = sending.transfer(wire).await;
+    sending.end(result).await.map(drop)
 }
 
 /// The sending of one snapshot, over all its attempts.
 struct Sending<'n> {
     network: &'n Network,
-    target: &'n Target,
+    peer: NodeId,
     offer: proto::SnapshotOffer,
     files: SnapshotFiles,
     progress_at: Option<Instant>,
@@ -97,10 +84,55 @@ struct Sending<'n> {
     least_wanted: u64,
 }
 
-impl Sending<'_> {
-    async fn attempt(&mut self) -> Result<Vote, LinkError> {
+impl<'n> Sending<'n> {
+    fn new(
+        network: &'n Network,
+        peer: NodeId,
+        vote: Vote,
+        snapshot: Snapshot,
+        rebuild: bool,
+    ) -> Result<Self, LinkError> {
+        let SnapshotData::Files(files) = snapshot.snapshot else {
+            return Err(LinkError::Protocol(
+                "a received snapshot cannot be sent".to_owned(),
+            ));
+        };
+        let offer = proto::SnapshotOffer {
+            vote: Some(wire::vote_to(&vote)),
+            last_log_id: snapshot.meta.last_log_id.as_ref().map(wire::log_id_to),
+            membership: encoding::stored_membership_bytes(&snapshot.meta.last_membership),
+            manifest: files.manifest.clone(),
+            rebuild,
+        };
+        Ok(Self {
+            network,
+            peer,
+            offer,
+            files,
+            progress_at: None,
+            least_wanted: u64::MAX,
+        })
+    }
+
+    /// Checks this node's files if the peer could not use them.
+    async fn end(self, result: Result<Vote, LinkError>) -> Result<Vote, LinkError> {
+        // A peer that refuses the offer has seen no file, so there is nothing to check then.
+        if matches!(result, Err(LinkError::Failed(_))) && self.least_wanted < u64::MAX {
+            let source = self.files.source;
+            if let Ok(checked) = blocking(self.network.mode, move || source.check()).await {
+                self.network.watchdog.fail_on_error(checked);
+            }
+        }
+        result
+    }
+
+    async fn attempt(&mut self, target: &Target) -> Result<Vote, LinkError> {
         let (links, lane) = (&self.network.links, Lane::Snapshot);
-        let wire = handshake::open(&*links.transport, &links.identity, self.target, lane).await?;
+        let wire = handshake::open(&*links.transport, &links.identity, target, lane).await?;
+        self.transfer(wire).await
+    }
+
+    async fn transfer(&mut self, wire: Wire) -> Result<Vote, LinkError> {
         Transfer {
             sending: self,
             wire,
@@ -115,7 +147,7 @@ impl Sending<'_> {
         self.progress_at = Some(Instant::now());
         // A peer that rebuilds its state has the log itself.
         if !self.offer.rebuild {
-            self.network.holds.extend(self.target.node_id);
+            self.network.holds.extend(self.peer);
         }
     }
 
@@ -179,7 +211,7 @@ impl Transfer<'_, '_> {
         for (number, file) in (0u32..).zip(&want.files) {
             sent += self.file(number, file, &mut pace, sent).await?;
         }
-        let peer = self.sending.target.node_id;
+        let peer = self.sending.peer;
         tracing::info!(peer, bytes = sent, "snapshot sent");
         match self.answer(INSTALL_TIMEOUT).await? {
             Body::Installed(installed) => wire::vote_from(installed.vote.as_ref()),

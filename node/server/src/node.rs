@@ -4,8 +4,10 @@ mod admin;
 mod backup;
 mod begin;
 mod embedded;
+pub mod heal;
 mod health;
 mod memory_disk;
+mod ports;
 mod threads;
 
 use crate::access::{Callers, Security};
@@ -14,28 +16,27 @@ use crate::clock::{Clock, RealClock};
 use crate::entropy::{Entropy, OsEntropy};
 use crate::http::{Pages, Probed, Web};
 use crate::leader::outgoing::http::HttpOutbound;
-use crate::open_files::{self, ConnectionLimits, Ports};
-use crate::shard::{Seed, Shard, ShardParts, StateRecord};
+use crate::shard::{Seed, Shard, ShardParts};
 use crate::sizes::Sizes;
 use admin::NodeAdmin;
 use begin::{MemberSetup, become_member, check_engine_version, check_vote};
 use futures::future::{FutureExt, ready};
+use heal::Healed;
 use health::NodeHealth;
 use std::collections::BTreeMap;
 use std::io;
 use std::path::PathBuf;
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 use std::time::Duration;
-use steadfast_net::{Listener, Port, Tls};
 use steadfast_raft::transport::grpc::{self, GrpcTransport};
 use steadfast_raft::{ApplyMode, Peer, RaftNode, RaftOptions, Timing, Transport, Watchdog};
 use steadfast_storage::directory::{Directory, DirectoryError, Identity};
 use steadfast_storage::disk::{Disk, RealDisk};
-use steadfast_storage::log::{Log, LogError};
-use steadfast_storage::state::{IndexFactory, SledIndexFactory, StateError, StateStore};
+use steadfast_storage::log::LogError;
+use steadfast_storage::state::{IndexFactory, SledIndexFactory, StateError};
 pub use threads::runtime;
 use threads::{run_keeper, run_writer};
-use tokio::net::TcpListener;
 use tokio::runtime::{Handle, Runtime};
 use tokio::sync::watch;
 use tokio::task::JoinHandle;
@@ -245,33 +246,12 @@ impl Node {
         opened: impl Future<Output = ()> + Clone + Send + 'static,
     ) -> Result<Node, StartError> {
         // 1. Ports: the most likely failure, and the cheapest to detect.
-        let limits = ConnectionLimits::of(open_files::limit());
-        let tls = security.tls.as_ref();
-        let (grpc, raft, http) = (
-            &options.grpc_address,
-            &options.raft_address,
-            &options.http_address,
-        );
-        let grpc_listener = listen("gRPC", grpc, limits.grpc, (Port::Shared, tls)).await?;
-        let raft_listener = listen("other nodes", raft, limits.raft, (Port::Peers, tls)).await?;
-        let http_listener = listen("HTTP", http, limits.http, (Port::Shared, tls)).await?;
+        let mut listeners = ports::grpc_and_raft(&options, &security).await?;
+        let http_listener = ports::http(&options, &security).await?;
         if security.tls.is_some() {
             environment.transport = Arc::new(security.dialer());
         }
-        let ports = [
-            ("grpc", &grpc_listener),
-            ("raft", &raft_listener),
-            ("http", &http_listener),
-        ];
-        let ports: Ports = ports
-            .into_iter()
-            .filter_map(|(name, listener)| Some((name, listener.as_ref()?.counts())))
-            .collect();
-        let addresses = Addresses {
-            grpc: bound_address(grpc_listener.as_ref()),
-            raft: bound_address(raft_listener.as_ref()),
-            http: bound_address(http_listener.as_ref()),
-        };
+        let http_port = ports::describe("http", http_listener.as_ref());
 
         let (closing, ended) = (CancellationToken::new(), CancellationToken::new());
         // Serves at once, because a supervisor must not take a long recovery for a dead process.
@@ -288,17 +268,21 @@ impl Node {
         let identity = begin::establish(&mut directory, wanted, &environment)?;
 
         // 3. Log and state.
-        let (log, mut writer, recovered) = Log::open(
-            environment.disk.clone(),
-            &directory.log_dir(),
-            environment.sizes.log(),
-        )?;
-        let (store, keeper) = StateStore::<StateRecord>::open(
-            environment.disk.clone(),
-            environment.index.clone(),
-            &directory.state_dir(),
-            environment.sizes.state(),
-        )?;
+        let mut healed = Healed::Nothing;
+        let files = match heal::open_if_whole(&directory, &environment)? {
+            Some(files) => files,
+            None => {
+                // Healing can take hours. Meanwhile clients must fail at once, and try another node.
+                drop(listeners);
+                healed = heal::heal(&options, &environment, &identity).await?;
+                listeners = ports::grpc_and_raft(&options, &security).await?;
+                heal::open(&directory, &environment)?
+            }
+        };
+        let ((log, mut writer, recovered), (store, keeper)) = (files.log, files.state);
+        let (grpc_listener, raft_listener) = listeners;
+        let (addresses, ports) =
+            ports::describe_all(grpc_listener.as_ref(), raft_listener.as_ref(), http_port);
         let applied = store.applied().is_some();
         check_vote(&directory, options.node_id, &recovered, applied)?;
         let engine_version = check_engine_version(&store, options.engine_version)?;
@@ -316,6 +300,10 @@ impl Node {
         };
         let (shard, machine, loops) = Shard::new(parts);
         let watchdog = shard.watchdog().clone();
+        if healed != Healed::Nothing {
+            let now = environment.clock.wall().to_proto().seconds.unsigned_abs();
+            shard.telemetry().last_healing.store(now, Ordering::Relaxed);
+        }
         let syncs = shard.telemetry().series.log_syncs.clone();
         writer.on_sync(move |took| syncs.observe(took.as_secs_f64()));
         let threads_end = vec![
@@ -328,11 +316,13 @@ impl Node {
         };
         let own = raft_runtime.as_ref().and_then(|runtime| runtime.0.as_ref());
         let raft_handle = own.map_or_else(Handle::current, |runtime| runtime.handle().clone());
-        let mut raft_options = raft_options(&options, &environment, &identity, &addresses);
+        let peer = ports::advertised(&options, &addresses, &identity);
+        let mut raft_options = raft_options(&options, &environment, &identity, peer);
         raft_options.joins = identity.initial_members.is_empty() && !directory.log_begun()?;
         let exchange = Arc::new(shard.exchange());
         let poisoned = log.poisoned();
         let counters = log.clone();
+        let log_check = heal::check_log(log.clone(), environment.threads, watchdog.clone());
         let member_setup = MemberSetup {
             members: options.initial_members.clone(),
             join: options.join.clone(),
@@ -354,6 +344,7 @@ impl Node {
         let mut tasks = vec![
             watchdog.task("shard", loops.run(raft.clone())),
             watchdog.task("log faults", watch_log(poisoned, watchdog.clone())),
+            watchdog.task("log check", log_check),
             watchdog.task("membership", membership),
         ];
         if let Some(listener) = raft_listener {
@@ -474,34 +465,6 @@ impl Node {
     }
 }
 
-async fn listen(
-    what: &'static str,
-    address: &str,
-    limit: u64,
-    (port, tls): (Port, Option<&Tls>),
-) -> Result<Option<Listener>, StartError> {
-    if address.is_empty() {
-        return Ok(None);
-    }
-    match TcpListener::bind(address).await {
-        Ok(listener) => Ok(Some(
-            Listener::new(listener, limit).serving(port, tls.cloned()),
-        )),
-        Err(source) => Err(StartError::Listen {
-            what,
-            address: address.to_owned(),
-            source,
-        }),
-    }
-}
-
-fn bound_address(listener: Option<&Listener>) -> String {
-    listener
-        .and_then(|listener| listener.address().ok())
-        .map(|bound| bound.to_string())
-        .unwrap_or_default()
-}
-
 fn client_address(options: &NodeOptions, own: &Peer) -> String {
     if options.client_address.is_empty() {
         own.grpc_address.clone()
@@ -523,21 +486,8 @@ fn raft_options(
     options: &NodeOptions,
     environment: &Environment,
     identity: &Identity,
-    addresses: &Addresses,
+    peer: Peer,
 ) -> RaftOptions {
-    let or = |given: &String, bound: &String| {
-        if given.is_empty() {
-            bound.clone()
-        } else {
-            given.clone()
-        }
-    };
-    let peer = Peer {
-        raft_address: or(&options.advertise_raft_address, &addresses.raft),
-        grpc_address: or(&options.advertise_grpc_address, &addresses.grpc),
-        http_address: or(&options.advertise_http_address, &addresses.http),
-        node_uuid: identity.node_uuid,
-    };
     let cluster = identity.cluster_name.clone();
     let mut raft = RaftOptions::new(options.node_id, peer, cluster, environment.entropy.number());
     raft.timing = environment.timing;

@@ -14,6 +14,7 @@ mod apply;
 mod brake;
 mod candidacy;
 mod delivery;
+mod disk;
 mod duties;
 mod effect;
 mod embedded;
@@ -41,6 +42,7 @@ mod work_metrics;
 mod worker_polls;
 
 pub use apply::Machine;
+pub(crate) use apply::{stage_of, staged_of};
 pub(crate) use duties::{Claimed, Duties, Work};
 pub(crate) use effect::token;
 pub use exchange::Exchange;
@@ -199,7 +201,7 @@ impl Shard {
         mutation: Mutation,
     ) -> Result<Result<Reply, Refusal>, Unavailable> {
         self.core.wait_for_office().await?;
-        if class == Class::Fills && self.core.is_disk_low() {
+        if self.core.lacks_room(class, &mutation) {
             return Err(Unavailable::DiskLow);
         }
         if let Err(refusal) = mutation.admit(&self.view()) {
@@ -490,7 +492,7 @@ impl ShardLoops {
                 Box::pin(candidacy::watch(&core)),
                 Box::pin(worker_polls::watch(&core)),
                 Box::pin(mark::purge_log(&core)),
-                Box::pin(mark::watch_disk(&core)),
+                Box::pin(disk::watch(&core)),
                 Box::pin(metrics::count_leaders(&core)),
             ]);
             core.stopped.run_until_cancelled(loops).await;
@@ -506,10 +508,6 @@ impl Core {
 
     pub(crate) fn view(&self) -> View {
         View(self.store.view())
-    }
-
-    pub(crate) fn is_disk_low(&self) -> bool {
-        self.health.disk_low.load(Ordering::Relaxed)
     }
 
     /// Returns whether a worker has sent this poll to this process.

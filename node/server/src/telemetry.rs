@@ -93,6 +93,8 @@ pub struct Telemetry {
     pub(crate) leader_changes: Counter,
     /// When this node last sent a whole backup, in seconds since 1970, or 0.
     pub(crate) last_backup: AtomicU64,
+    /// When this node healed its files at its start, in seconds since 1970, or 0.
+    pub(crate) last_healing: AtomicU64,
     pub(crate) calls: calls::Calls,
     pub(crate) work: work::Work,
     pub(crate) series: Series,
@@ -187,6 +189,8 @@ impl Telemetry {
         if let seconds @ 1.. = self.last_backup.load(Ordering::Relaxed) {
             page.gauge("last_backup_timestamp_seconds", seconds);
         }
+        let healed = self.last_healing.load(Ordering::Relaxed);
+        page.gauge("last_healing_timestamp_seconds", healed);
         let own = &self.series;
         page.collect(&[
             &own.mutations,

@@ -1,6 +1,7 @@
 //! `steadfast server`: runs one node.
 
 mod free_memory;
+mod heal;
 mod reload;
 mod security;
 mod stall;
@@ -8,17 +9,20 @@ mod stall;
 pub(crate) use security::ClientCertificates;
 
 use crate::cli::{Failure, released, wait_for_stop_signal};
+use futures::FutureExt;
 use security::SecurityArgs;
 use std::collections::BTreeMap;
 use std::path::PathBuf;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 use steadfast_engine::{NEWEST_ENGINE_VERSION, OLDEST_ENGINE_VERSION};
 use steadfast_raft::{DEFAULT_HEARTBEAT_MS, HEARTBEAT_MS, Timing, Watchdog};
 use steadfast_server::config::{self, ConfigError};
 use steadfast_server::dynamic_config::ConfigFile;
-use steadfast_server::node::{Environment, Node, NodeOptions};
+use steadfast_server::node::heal::has_found_damage;
+use steadfast_server::node::{Environment, Node, NodeOptions, StartError};
 use steadfast_server::shard::Seed;
 use steadfast_server::sizes::{DEFAULT_MEMORY_MIB, Sizes};
+use steadfast_storage::disk::RealDisk;
 use tokio::signal::unix::{SignalKind, signal};
 use tokio::time::timeout;
 use tokio_util::task::AbortOnDropHandle;
@@ -271,10 +275,39 @@ pub(crate) fn is_loopback(address: &str) -> bool {
 
 /// Runs a node until SIGTERM, Ctrl-C or a fault.
 pub fn run(args: ServerArgs) -> Result<(), Failure> {
-    run_with(args, released::without_flags()?)
+    run_with(args, released::without_flags()?, false)
 }
 
-pub(super) fn run_with(args: ServerArgs, more: MoreArgs) -> Result<(), Failure> {
+/// With `owns_process`, the node may start the program again.
+pub(super) fn run_with(
+    args: ServerArgs,
+    more: MoreArgs,
+    owns_process: bool,
+) -> Result<(), Failure> {
+    let (began, data_dir) = (Instant::now(), args.data_dir.clone());
+    match run_once(args, more) {
+        Err(Ended::Fault(failure)) if owns_process && has_found_damage(&RealDisk, &data_dir) => {
+            Err(heal::start_again(&failure, began.elapsed()))
+        }
+        Err(Ended::Fault(failure) | Ended::Other(failure)) => Err(failure),
+        Ok(()) => Ok(()),
+    }
+}
+
+/// The reason why a node has ended.
+enum Ended {
+    /// A damaged file may be the cause, and the node has not tried to heal it.
+    Fault(Failure),
+    Other(Failure),
+}
+
+impl<E: Into<Failure>> From<E> for Ended {
+    fn from(error: E) -> Self {
+        Ended::Other(error.into())
+    }
+}
+
+fn run_once(args: ServerArgs, more: MoreArgs) -> Result<(), Ended> {
     let identity = args.identity()?;
     if let Some(parent) = args.dev_parent {
         end_with_parent(parent)?;
@@ -350,7 +383,7 @@ async fn serve(
     identity: Identity,
     files: reload::Files,
     audit_watchdog: Watchdog,
-) -> Result<(), Failure> {
+) -> Result<(), Ended> {
     // A node without such files ends on SIGHUP, as other programs do, but not on `systemctl reload`.
     let is_unit = std::env::var("SYSTEMD_EXEC_PID") == Ok(std::process::id().to_string());
     let hangups = (is_unit || !files.are_none()).then(|| signal(SignalKind::hangup()));
@@ -364,8 +397,13 @@ async fn serve(
     let start = Node::start_secured(node_options(args, identity), environment, security.clone());
     // SIGTERM also ends a node that still waits for the other members of a new cluster.
     let node = tokio::select! {
-        node = start => node.map_err(Failure::failed)?,
-        ended = &mut asked => return ended.map_err(Failure::failed),
+        node = start => node.map_err(|error| {
+            // These come from the replay of the log, which reads more of the state.
+            let is_fault = matches!(error, StartError::Raft(_) | StartError::Engine(_));
+            let ended = if is_fault { Ended::Fault } else { Ended::Other };
+            ended(Failure::failed(error))
+        })?,
+        ended = &mut asked => return Ok(ended.map_err(Failure::failed)?),
     };
     tracing::info!(node = id, version = env!("CARGO_PKG_VERSION"), "serves");
     let probe = stall::watch(node.shard()).map_err(Failure::failed)?;
@@ -375,11 +413,11 @@ async fn serve(
     });
     let _free_memory = free_memory::start(node.shard());
     let ended = tokio::select! {
-        ended = &mut asked => ended.map_err(Failure::failed),
-        reason = audit_watchdog.failed() => Err(Failure::failed(reason)),
+        ended = &mut asked => ended.map_err(|error| Failure::failed(error).into()),
+        reason = audit_watchdog.failed() => Err(Failure::failed(reason).into()),
         reason = node.failed() => {
             tracing::error!(reason, "the node stops");
-            Err(Failure::failed(format!("the node cannot go on: {reason}")))
+            Err(Ended::Fault(Failure::failed(format!("the node cannot go on: {reason}"))))
         }
     };
     // These hold the shard, and the stop waits for its last user.
@@ -393,7 +431,11 @@ async fn serve(
     {
         tracing::error!("the last lines of the audit log were not written");
     }
-    ended
+    match ended {
+        // A node that was told to stop meanwhile must not start again.
+        Err(Ended::Fault(failure)) if asked.now_or_never().is_some() => Err(failure.into()),
+        ended => ended,
+    }
 }
 
 fn node_options(args: ServerArgs, identity: Identity) -> NodeOptions {

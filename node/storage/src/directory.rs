@@ -1,9 +1,13 @@
 //! The data directory of a node. Only one process at a time may use the directory, and it belongs
 //! to the same node of the same cluster for good.
 
+mod identity_file;
+
+pub(crate) use identity_file::record_format;
+
 use crate::disk::{Disk, DiskLock};
-use crate::format::Format;
 use crate::state::load_manifest;
+use identity_file::{members_text, mend_identity, read_identity, write_identity};
 use std::collections::BTreeMap;
 use std::io;
 use std::path::{Path, PathBuf};
@@ -14,12 +18,8 @@ use uuid::Uuid;
 pub const LOCK: &str = "LOCK";
 /// The file that holds the [`Identity`].
 pub const IDENTITY: &str = "IDENTITY";
-const IDENTITY_NEW: &str = "IDENTITY.new";
 /// This file exists once the log has held something. An empty log then means that the log was lost.
 const LOG_BEGUN: &str = "LOG-BEGUN";
-const TITLE: &str = "steadfast data directory";
-/// Limits the read of the identity file, which may be damaged or foreign.
-const MAX_IDENTITY_BYTES: u64 = 64 << 10;
 
 /// The node and the cluster that a data directory belongs to.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -78,8 +78,9 @@ pub enum DirectoryError {
     #[error(
         "the log of node {node_id} in {} is missing, empty or without the node's vote, but the \
          node had one: what it had promised is lost, so it must not run under this id again; check \
-         the mount and put the log back, or remove the node from the cluster (`steadfast cluster remove --member \
-         {node_id}`) and start one with a new --node-id, an empty --data-dir and --join",
+         the mount and put the log back, or remove the node from the cluster (`steadfast cluster \
+         remove --member {node_id}`) and start one with a new --node-id, an empty --data-dir and \
+         --join",
         dir.display()
     )]
     LogLost {
@@ -171,6 +172,7 @@ impl Directory {
             Some(found) => {
                 self.check(found, &wanted)?;
                 self.check_log(found.node_id)?;
+                mend_identity(self.disk.as_ref(), &self.dir)?;
             }
             None => self.write_identity(&wanted)?,
         }
@@ -241,12 +243,12 @@ impl Directory {
 
     /// Returns the directory of the log.
     pub fn log_dir(&self) -> PathBuf {
-        self.dir.join("log")
+        log_dir(&self.dir)
     }
 
     /// Returns the directory of the state.
     pub fn state_dir(&self) -> PathBuf {
-        self.dir.join("state")
+        state_dir(&self.dir)
     }
 
     fn check(&self, found: &Identity, wanted: &Identity) -> Result<(), DirectoryError> {
@@ -285,155 +287,20 @@ impl Directory {
     }
 }
 
+/// Returns the directory of the log in a data directory.
+pub fn log_dir(data_dir: &Path) -> PathBuf {
+    data_dir.join("log")
+}
+
+/// Returns the directory of the state in a data directory.
+pub fn state_dir(data_dir: &Path) -> PathBuf {
+    data_dir.join("state")
+}
+
 fn failed(what: &'static str, path: &Path) -> impl FnOnce(io::Error) -> DirectoryError {
     move |source| DirectoryError::Io {
         what,
         path: path.to_path_buf(),
         source,
     }
-}
-
-fn members_text(identity: &Identity) -> String {
-    let members: Vec<String> = identity
-        .initial_members
-        .iter()
-        .map(|(id, address)| format!("{id}={address}"))
-        .collect();
-    members.join(",")
-}
-
-/// Formats the identity as readable lines, followed by a checksum.
-fn to_text(identity: &Identity, format: Format) -> Result<String, DirectoryError> {
-    let (members, format) = (members_text(identity), format.number());
-    for (field, text) in [
-        ("the cluster name", &identity.cluster_name),
-        ("the initial members", &members),
-    ] {
-        if text.contains(['\n', '\r']) || text.len() as u64 > MAX_IDENTITY_BYTES / 4 {
-            return Err(DirectoryError::Unstorable { field });
-        }
-    }
-    let mut text = format!(
-        "{TITLE}\nformat {format}\ncluster_name {}\nnode_id {}\nnode_uuid {}\ninitial_members {members}\n",
-        identity.cluster_name, identity.node_id, identity.node_uuid,
-    );
-    let crc = crc32fast::hash(text.as_bytes());
-    text.push_str(&format!("crc {crc:08x}\n"));
-    Ok(text)
-}
-
-/// The reason why a text is not a valid identity.
-enum Unreadable {
-    Format(String),
-    Damaged(&'static str),
-}
-
-fn from_text(text: &str) -> Result<(Identity, Format), Unreadable> {
-    let body_end = text
-        .rfind("crc ")
-        .ok_or(Unreadable::Damaged("it has no checksum"))?;
-    let (body, crc) = text.split_at(body_end);
-    let mut lines = body.lines();
-    if lines.next() != Some(TITLE) {
-        return Err(Unreadable::Damaged("it does not begin as it should"));
-    }
-    // The format is read before the checksum, because a later format may use another checksum.
-    let mut value = |name: &str| {
-        let line = lines.next().and_then(|line| line.strip_prefix(name));
-        line.and_then(|rest| rest.strip_prefix(' '))
-            .ok_or(Unreadable::Damaged("a line is missing"))
-    };
-    let format = value("format")?;
-    let known = format.parse().ok().and_then(Format::of);
-    let format = known.ok_or_else(|| Unreadable::Format(Format::refusal(format)))?;
-    if crc != format!("crc {:08x}\n", crc32fast::hash(body.as_bytes())) {
-        return Err(Unreadable::Damaged("its checksum does not hold"));
-    }
-    let number = |_| Unreadable::Damaged("a number is not one");
-    let cluster_name = value("cluster_name")?.to_owned();
-    let node_id = value("node_id")?.parse().map_err(number)?;
-    let node_uuid = value("node_uuid")?
-        .parse()
-        .map_err(|_| Unreadable::Damaged("a uuid is not one"))?;
-    let mut initial_members = BTreeMap::new();
-    for member in value("initial_members")?
-        .split(',')
-        .filter(|member| !member.is_empty())
-    {
-        let (id, address) = member
-            .split_once('=')
-            .ok_or(Unreadable::Damaged("a member has no address"))?;
-        initial_members.insert(id.parse().map_err(number)?, address.to_owned());
-    }
-    let identity = Identity {
-        cluster_name,
-        node_id,
-        node_uuid,
-        initial_members,
-    };
-    Ok((identity, format))
-}
-
-/// Raises the format in the identity of a data directory, durably, if it has one.
-pub(crate) fn record_format(
-    disk: &dyn Disk,
-    dir: &Path,
-    format: Format,
-) -> Result<(), DirectoryError> {
-    if let Some((identity, before)) = read_identity(disk, dir)? {
-        // Also for the same format, because a killed process may not have synced it.
-        write_identity(disk, dir, &identity, format.max(before))?;
-    }
-    Ok(())
-}
-
-fn read_identity(
-    disk: &dyn Disk,
-    dir: &Path,
-) -> Result<Option<(Identity, Format)>, DirectoryError> {
-    let path = dir.join(IDENTITY);
-    let damaged = |what: &str| DirectoryError::Damaged {
-        file: path.clone(),
-        what: what.to_owned(),
-    };
-    if !disk.exists(&path).map_err(failed("read", &path))? {
-        return Ok(None);
-    }
-    let file = disk.open(&path).map_err(failed("open", &path))?;
-    let len = file.len().map_err(failed("read", &path))?;
-    if len > MAX_IDENTITY_BYTES {
-        return Err(damaged("it is too long"));
-    }
-    let mut bytes = vec![0; usize::try_from(len).unwrap_or(0)];
-    let read = file.read_at(0, &mut bytes).map_err(failed("read", &path))?;
-    bytes.truncate(read);
-    let text = String::from_utf8(bytes).map_err(|_| damaged("it is not text"))?;
-    match from_text(&text) {
-        Ok(found) => Ok(Some(found)),
-        Err(Unreadable::Format(what)) => Err(DirectoryError::UnknownFormat {
-            dir: dir.to_path_buf(),
-            what,
-        }),
-        Err(Unreadable::Damaged(what)) => Err(damaged(what)),
-    }
-}
-
-fn write_identity(
-    disk: &dyn Disk,
-    dir: &Path,
-    identity: &Identity,
-    format: Format,
-) -> Result<(), DirectoryError> {
-    let text = to_text(identity, format)?;
-    let (new, path) = (dir.join(IDENTITY_NEW), dir.join(IDENTITY));
-    if disk.exists(&new).map_err(failed("read", &new))? {
-        // A crash interrupted an earlier creation.
-        disk.remove(&new).map_err(failed("remove", &new))?;
-    }
-    let file = disk.create(&new).map_err(failed("create", &new))?;
-    file.write_at(0, text.as_bytes())
-        .map_err(failed("write", &new))?;
-    file.sync_data().map_err(failed("sync", &new))?;
-    disk.rename(&new, &path).map_err(failed("rename", &new))?;
-    disk.sync_dir(dir).map_err(failed("sync", dir))
 }

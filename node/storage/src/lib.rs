@@ -1,6 +1,7 @@
 //! The log, and the files and the index that hold the state on disk.
 
 pub mod codec;
+pub mod damage;
 pub mod directory;
 pub mod disk;
 pub mod format;

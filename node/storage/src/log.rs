@@ -14,6 +14,7 @@ mod entries;
 mod fault;
 #[doc(hidden)]
 pub mod fuzz;
+mod heal;
 mod options;
 mod read;
 mod record;
@@ -24,6 +25,7 @@ mod writer;
 
 pub use crate::position::Position;
 pub use fault::{LogError, LogFault};
+pub use heal::replace;
 pub use options::LogOptions;
 pub use record::MAX_APPEND_BYTES;
 pub use shared::LogCounters;
@@ -102,6 +104,7 @@ impl Log {
         options: LogOptions,
     ) -> Result<(Log, LogWriter, Recovered), LogError> {
         let options = options.within_bounds();
+        heal::refuse_after_loss(&*disk, dir)?;
         let replay = recovery::recover(&disk, dir, &options)?;
         let recovered = replay.summary();
         let (shared, writer) = writer::start(disk, dir, options, replay);
@@ -162,7 +165,25 @@ impl Log {
         to_exclusive: u64,
         max_bytes: usize,
     ) -> Result<Vec<LogEntry>, LogFault> {
-        read::read(&self.handle.shared, from, to_exclusive, max_bytes)
+        let shared = &self.handle.shared;
+        read::read(shared, from, to_exclusive, max_bytes).inspect_err(|fault| shared.note(fault))
+    }
+
+    /// Reads the first segment whose number is at least `from`, and returns its number. Blocks.
+    ///
+    /// # Errors
+    /// When the disk fails or the segment is damaged.
+    pub fn check_segment(&self, from: u32) -> Result<Option<u32>, LogFault> {
+        let shared = &self.handle.shared;
+        heal::check_segment(shared, from).inspect_err(|fault| shared.note(fault))
+    }
+
+    /// Notes durably that the log has lost entries that were synced. It then counts as damaged.
+    ///
+    /// # Errors
+    /// When the disk fails.
+    pub fn note_loss(&self) -> std::io::Result<()> {
+        heal::note_loss(&*self.handle.shared.disk, &self.handle.shared.dir)
     }
 
     /// Returns the newest vote, which may not be durable yet.

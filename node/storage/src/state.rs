@@ -36,6 +36,7 @@ mod overlay;
 mod page;
 mod record;
 mod record_file;
+mod remains;
 mod room;
 mod shared;
 mod sled_index;
@@ -58,6 +59,7 @@ pub use manifest::{FileEntry, Layer, LayerFile, Manifest};
 pub use memory_index::{MemoryIndex, MemoryIndexFactory};
 pub use options::{Grouping, StateOptions};
 pub use record::{DecodeError, Key, MAX_KEY_BYTES, MAX_VALUE_BYTES, Record};
+pub use remains::Remains;
 pub use room::FreeSpace;
 pub use shared::{Durable, StateCounters};
 pub use sled_index::SledIndexFactory;
@@ -331,18 +333,7 @@ impl<R: Record> StateStore<R> {
         let present: Vec<FileEntry> = own.manifest().files().cloned().collect();
         let held = Arc::new((own, shared.leftovers.lock().claim()));
         let staging = Staging::start(shared.disk.clone(), &shared.dir, manifest, &present, held)?;
-        let rests = staging
-            .missing()
-            .iter()
-            .map(|file| file.len - staging.received(&file.name));
-        let needed = rests.fold(0, u64::saturating_add);
-        let room = Room::measure(shared).beyond(Reserve::ToRun);
-        if needed > room {
-            return Err(StateError::Staged(format!(
-                "its files need {needed} more bytes, and the disk has room for {room}; free some \
-                 space or enlarge the disk"
-            )));
-        }
+        staging.check_room(Room::measure(shared).beyond(Reserve::ToRun))?;
         Ok(staging)
     }
 
@@ -355,22 +346,13 @@ impl<R: Record> StateStore<R> {
     /// must restart.
     pub fn install(&self, staged: Staged) -> Result<(), StateError> {
         let shared = self.shared();
-        let disk = &*shared.disk;
-        let Staged {
-            manifest,
-            moved,
-            _held,
-        } = staged;
         // Holds the lock to the end, so that the keeper cannot add a file to the manifest
         // meanwhile.
         let mut files = shared.files();
-        for entry in &moved {
-            let from = staging::staged_path(&shared.dir, &entry.name);
-            disk.rename(&from, &shared.dir.join(&entry.name))
-                .map_err(StateError::io("rename", &from))?;
-        }
-        disk.sync_dir(&shared.dir)
-            .map_err(StateError::io("fsync", &shared.dir))?;
+        staged.rename(&*shared.disk, &shared.dir)?;
+        let Staged {
+            manifest, _held, ..
+        } = staged;
         let stored = Arc::new(files.open(manifest)?);
         let generation = self.current().generation + 1;
         let next = Arc::new(Current::on_disk(stored.clone(), &shared.dir, generation)?);

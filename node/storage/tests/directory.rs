@@ -107,9 +107,29 @@ fn a_crash_leaves_the_whole_identity_or_none() {
 }
 
 #[test]
-fn every_flipped_bit_is_noticed_and_named() {
+fn every_flipped_bit_is_healed_from_the_copy() {
     let disk = SimulatedDisk::new();
     open(&disk).unwrap().establish(identity()).unwrap();
+    for name in ["IDENTITY", "IDENTITY.copy"] {
+        let file = Path::new(DIR).join(name);
+        let whole = disk.peek(&file, 0, 4_096).unwrap();
+        for byte in 0..whole.len() as u64 {
+            disk.flip_bit(&file, byte, (byte % 8) as u8).unwrap();
+            let wanted = Identity {
+                node_uuid: uuid::Uuid::nil(),
+                ..identity()
+            };
+            assert_eq!(open(&disk).unwrap().establish(wanted).unwrap(), &identity());
+            assert_eq!(disk.peek(&file, 0, 4_096).unwrap(), whole);
+        }
+    }
+}
+
+#[test]
+fn without_a_copy_every_flipped_bit_is_noticed_and_named() {
+    let disk = SimulatedDisk::new();
+    open(&disk).unwrap().establish(identity()).unwrap();
+    disk.remove(&Path::new(DIR).join("IDENTITY.copy")).unwrap();
     let file = Path::new(DIR).join("IDENTITY");
     for byte in 0..disk.open(&file).unwrap().len().unwrap() {
         disk.flip_bit(&file, byte, (byte % 8) as u8).unwrap();

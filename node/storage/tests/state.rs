@@ -14,5 +14,6 @@ mod model;
 mod newer;
 mod reads;
 mod recorded;
+mod remains;
 mod room;
 mod views;

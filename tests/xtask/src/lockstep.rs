@@ -12,7 +12,7 @@ use std::process::{Command, ExitCode};
 
 const USUAL_SEEDS: &str = "1..100";
 
-const AREAS: [&str; 7] = [
+const AREAS: [&str; 8] = [
     "workflows",
     "activities",
     "schedules",
@@ -20,6 +20,7 @@ const AREAS: [&str; 7] = [
     "deployments",
     "nexus",
     "pauses",
+    "rare",
 ];
 
 /// The cases to play.

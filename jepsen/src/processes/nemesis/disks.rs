@@ -5,11 +5,13 @@ use crate::processes::TestMachineError;
 use crate::processes::disk;
 use crate::processes::io;
 use rand::Rng;
-use rand::seq::IndexedRandom;
+use rand::seq::{IndexedRandom, SliceRandom};
 use std::path::{Path, PathBuf};
 
 /// The free space of a low disk. A node considers its disk low below 512 MiB.
 const LOW_BYTES: u64 = 300 << 20;
+/// The free space at which the cluster lets workers wait: less than half of that.
+const FULL_BYTES: u64 = 200 << 20;
 /// The writes per second of a slow disk.
 const SLOW_WRITES: u32 = 10;
 
@@ -89,6 +91,17 @@ impl Nemesis {
         self.on_one("300 MiB are free on", |host| host.disk.fill(LOW_BYTES))
     }
 
+    pub(super) fn low_disks(&mut self) -> FaultResult {
+        let free = *[LOW_BYTES, FULL_BYTES]
+            .choose(&mut self.chance)
+            .unwrap_or(&LOW_BYTES);
+        let all = self.cluster.running();
+        for at in &all {
+            self.cluster.hosts[*at].disk.fill(free)?;
+        }
+        Ok(self.describe_fault(&format!("{} MiB are free on", free >> 20), &all))
+    }
+
     pub(super) fn slow_disk(&mut self) -> FaultResult {
         self.on_one("ten writes a second on", |host| {
             host.limit_disk(Some(SLOW_WRITES))
@@ -123,11 +136,18 @@ impl Nemesis {
         Ok(self.describe_fault("without power:", &places))
     }
 
-    /// Kills a node and damages one of its files, or several of sled's.
+    /// Kills the greatest minority, and damages one file of each node, or several of sled's.
     pub(super) fn spoil(&mut self, kind: File, harm: Harm) -> FaultResult {
-        let Some(at) = self.anyone() else {
-            return Ok(None);
-        };
+        let mut places = self.cluster.running();
+        places.shuffle(&mut self.chance);
+        let mut damages = Vec::new();
+        for at in places.into_iter().take(self.minority()) {
+            damages.extend(self.spoil_one(at, kind, harm)?);
+        }
+        Ok((!damages.is_empty()).then(|| damages.join("; ")))
+    }
+
+    fn spoil_one(&mut self, at: usize, kind: File, harm: Harm) -> FaultResult {
         let dir = self.cluster.hosts[at].disk.data_dir();
         if kind.find(&dir)?.is_empty() {
             return Ok(None);
@@ -155,7 +175,6 @@ impl Nemesis {
         damages.truncate(3);
         // A node never reads the files that sled had before its start, so it must run as before.
         if kind != File::Index {
-            self.cluster.hosts[at].spoiled = true;
             let node = self.cluster.hosts[at].node.unwrap_or_default();
             self.cluster.watch.may_forget(node);
         }

@@ -14,6 +14,8 @@ const STATE: &str = "/data/state";
 pub(super) const LOG: &str = "/data/log";
 /// The probability that a flipped bit is in the newest segment of the log.
 const IN_NEWEST: f64 = 0.5;
+/// Equal disks keep at least this much room: the log grows in steps of 1 MiB.
+const EQUAL_FREE_MIN: u64 = 3 << 19;
 
 /// Returns the path of a log segment.
 pub(super) fn segment_path(number: u32) -> PathBuf {
@@ -48,8 +50,15 @@ impl Nemesis {
             let id = self.victim()?;
             // Nodes refuse new work below 4 MiB, and stop below an eighth of that.
             let free = self.chance.random_range(0..6 << 20);
-            self.cluster.fill_disk(id, free);
-            self.sick.insert(id, Ailment::Full);
+            if free % 2 == 0 {
+                self.cluster.fill_disk(id, free);
+                self.sick.insert(id, Ailment::Full);
+            } else {
+                // No node may stop then.
+                for id in self.cluster.running() {
+                    self.cluster.fill_disk(id, EQUAL_FREE_MIN + free / 2);
+                }
+            }
             self.schedule_repair();
             return Some(());
         }

@@ -39,7 +39,7 @@ impl Nemesis {
             self.watched.ends(id);
             self.paused.remove(&id);
             self.damaged = Some(id);
-            self.replace(id).await.ok()
+            self.begin_change(true, Some(id)).await.ok()
         } else if fault == Fault::Grow && members < MEMBERS_MAX {
             self.begin_change(true, None).await.ok()
         } else if fault == Fault::Shrink && members > MEMBERS_MIN {
@@ -49,11 +49,6 @@ impl Nemesis {
         } else {
             None
         }
-    }
-
-    /// Starts a new node in the place of a lost one.
-    pub(super) async fn replace(&mut self, lost: u64) -> Result<(), Violation> {
-        self.begin_change(true, Some(lost)).await
     }
 
     async fn begin_change(&mut self, add: bool, remove: Option<u64>) -> Result<(), Violation> {

@@ -14,6 +14,8 @@ pub(super) struct Watched {
     last: BTreeMap<u64, Observation>,
     /// The number of crashes and stops of each node.
     lives: BTreeMap<u64, u32>,
+    /// How often each node has replaced a damaged log.
+    new_logs: BTreeMap<u64, u32>,
     /// Counters of each node since its last start: deltas written, merges, and the purged index.
     counted: BTreeMap<u64, [u64; 3]>,
     /// The log readers of all nodes. Each start of a node needs a new reader.
@@ -33,6 +35,10 @@ impl Watched {
         self.counted.remove(&id);
         self.logs.remove(&id);
         *self.lives.entry(id).or_default() += 1;
+    }
+
+    pub(super) fn note_new_log(&mut self, id: u64) {
+        *self.new_logs.entry(id).or_default() += 1;
     }
 
     /// Returns the log reader of a node, or `None` if its log was not read since the last start.
@@ -64,6 +70,7 @@ impl Nemesis {
                 at: self.trace.elapsed(),
                 node: id,
                 life: self.watched.lives.get(&id).copied().unwrap_or_default(),
+                new_logs: self.watched.new_logs.get(&id).copied().unwrap_or_default(),
                 term,
                 last: progress.last_log.unwrap_or_default(),
                 committed: progress.committed.unwrap_or_default(),

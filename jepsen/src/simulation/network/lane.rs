@@ -115,6 +115,8 @@ fn described(frame: &Frame) -> String {
         Some(Body::Received(_)) => "snapshot received",
         Some(Body::Installed(_)) => "snapshot installed",
         Some(Body::Failed(_)) => "failed",
+        Some(Body::Fetch(_)) => "fetch",
+        Some(Body::Elsewhere(_)) => "elsewhere",
         None => "empty",
     };
     let bytes = frame.encode_to_vec();

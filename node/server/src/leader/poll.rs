@@ -66,6 +66,10 @@ impl Shard {
         if self.polls_end().is_cancelled() {
             return Ok(None);
         }
+        // An activity would run, and its result would be refused.
+        if poll.queue.kind == TaskKind::Activity && core.is_disk_full() {
+            return Err(Unavailable::DiskLow);
+        }
         let visit = Visit {
             at: core.time.clock().wall(),
             has_deployment_options,

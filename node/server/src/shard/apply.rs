@@ -230,15 +230,12 @@ impl StateMachine for Machine {
             true => self.core.store.stage(manifest),
             false => self.core.store.stage_newer(manifest),
         };
-        Ok(Box::new(Stage(staging.map_err(Fault::new)?)))
+        Ok(stage_of(staging.map_err(Fault::new)?))
     }
 
     fn install(&mut self, snapshot: WholeSnapshot) -> Result<(), Fault> {
-        let Ok(staged) = snapshot.0.downcast::<Staged>() else {
-            return Err(Fault::new("a snapshot of another state machine"));
-        };
         let store: &StateStore<StateRecord> = &self.core.store;
-        store.install(*staged).map_err(Fault::new)?;
+        store.install(staged_of(snapshot)?).map_err(Fault::new)?;
         self.membership = store.meta();
         self.purgeable = self.purgeable.max(store.applied());
         let meta = namespace::meta(&self.core.view()).map_err(Fault::new)?;
@@ -296,6 +293,15 @@ impl SnapshotSource for Source {
     fn check(&self) -> Result<(), Fault> {
         self.0.check().map_err(Fault::new)
     }
+}
+
+pub(crate) fn stage_of(staging: Staging) -> Box<dyn SnapshotStage> {
+    Box::new(Stage(staging))
+}
+
+pub(crate) fn staged_of(snapshot: WholeSnapshot) -> Result<Staged, Fault> {
+    let staged = snapshot.0.downcast::<Staged>().map(|staged| *staged);
+    staged.map_err(|_| Fault::new("a snapshot of another state machine"))
 }
 
 #[derive(Debug)]

@@ -1,7 +1,7 @@
 //! The status that nodes send each other once a second, in Raft's exchange.
 
-use super::Core;
 use super::delivery::REPORTED_RETURNS_MAX;
+use super::{Core, Office};
 use bytes::Bytes;
 use prost::Message;
 use serde::{Deserialize, Serialize};
@@ -92,7 +92,18 @@ impl StatusExchange for Exchange {
 
     fn reported(&self, from: u64, report: Bytes) {
         if let (Some(core), Ok(report)) = (self.0.upgrade(), MemberReport::decode(report)) {
+            core.health.disks.record(from, report.disk_level);
             core.record_report(from, report);
+        }
+    }
+
+    fn is_sound(&self) -> bool {
+        self.0.upgrade().is_some_and(|core| core.unsound() == 0)
+    }
+
+    fn propose_mark(&self) {
+        if let Some(core) = self.0.upgrade().filter(|core| !core.store.frozen_full()) {
+            core.with_office(Office::propose_mark);
         }
     }
 

@@ -1,7 +1,6 @@
-//! Takes marks, purges the log after each durable mark, and watches the free space on the disk.
+//! Takes marks, and purges the log after each durable mark.
 
 use super::{Core, Office, Unavailable};
-use std::sync::atomic::Ordering;
 use std::time::Duration;
 use tokio::time::{Instant, timeout};
 
@@ -11,10 +10,6 @@ const IDLE_AFTER: Duration = Duration::from_secs(2);
 const IDLE_BYTES_MIN: usize = 8 << 20;
 /// Limit for a requested mark to become durable on this node. A slower disk cannot serve a backup.
 const TAKEN_WITHIN: Duration = Duration::from_secs(60);
-/// Interval between checks of the disk.
-const DISK_CHECK_INTERVAL: Duration = Duration::from_secs(1);
-/// Interval while the disk is nearly full, or can be so soon.
-const LOW_DISK_CHECK_INTERVAL: Duration = Duration::from_millis(100);
 
 /// Proposes marks by the size of the overlay, by the growth of the log, by age, and when writes pause.
 pub(crate) async fn propose(core: &Core, office: &Office) {
@@ -115,49 +110,6 @@ fn keeps_log(core: &Core) -> bool {
         let log_bytes = core.raft().map_or(0, |raft| raft.log_bytes_after(0));
         let room = core.store.space();
         room.is_ok_and(|room| !room.low && log_bytes < room.space.free / 2)
-    }
-}
-
-/// Refuses new work while the disk is nearly full. Stops the node when the disk is full, while there
-/// is still room for its last steps. Runs on every node.
-pub(super) async fn watch_disk(core: &Core) {
-    loop {
-        let mut is_tight = false;
-        let room = core.store.space();
-        core.measure(room.as_ref().ok().map(|room| room.space));
-        match room {
-            Ok(room) => {
-                let low = room.low;
-                // Large requests can use up the reserve within the usual interval.
-                is_tight = low || room.space.free / 2 < core.sizes.min_free_bytes;
-                let was_low = core.health.disk_low.swap(low, Ordering::Relaxed);
-                let free = room.space.free;
-                if let Some(raft) = core.raft() {
-                    raft.limit_held_log(if low { 0 } else { free / 2 });
-                }
-                if room.empty {
-                    core.watchdog
-                        .fail(format!("the disk is full: {free} bytes are free"));
-                }
-                if low && !was_low {
-                    tracing::warn!(
-                        free,
-                        "the disk is nearly full: new work is refused until there is room"
-                    );
-                }
-            }
-            Err(error) => tracing::warn!(
-                %error,
-                "cannot read the free disk space, so the disk may fill without a warning; check \
-                 the file system of the data directory"
-            ),
-        }
-        core.beat(if is_tight {
-            LOW_DISK_CHECK_INTERVAL
-        } else {
-            DISK_CHECK_INTERVAL
-        })
-        .await;
     }
 }
 

@@ -80,6 +80,7 @@ impl Core {
             id: self.node_id,
             version: env!("CARGO_PKG_VERSION").to_owned(),
             applied: *self.applied.borrow(),
+            disk_level: self.health.disks.own_level(),
             ..measured
         }
     }

@@ -11,7 +11,7 @@ use crate::entropy::Entropy;
 use crate::sizes::Sizes;
 use parking_lot::Mutex;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, AtomicU64};
+use std::sync::atomic::AtomicU64;
 use steadfast_engine::read::namespace;
 use steadfast_engine::{Fault, Tables};
 use steadfast_storage::state::StateStore;
@@ -118,7 +118,7 @@ impl TaskDelivery {
 /// What a node knows of its own health, and of the cluster's.
 #[derive(Debug)]
 pub(super) struct Health {
-    pub(super) disk_low: AtomicBool,
+    pub(super) disks: super::disk::Disks,
     /// When this node last knew that there was a leader.
     pub(super) led_at: Mutex<Instant>,
     pub(super) soundness: Soundness,
@@ -128,7 +128,7 @@ pub(super) struct Health {
 impl Health {
     pub(super) fn new() -> Self {
         Self {
-            disk_low: AtomicBool::new(false),
+            disks: super::disk::Disks::default(),
             led_at: Mutex::new(Instant::now()),
             soundness: Soundness::default(),
             overview: Overview::default(),

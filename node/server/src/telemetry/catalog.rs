@@ -94,6 +94,7 @@ catalog! {
     steadfast_index_deletes_total Counter [] "Records deleted from the index"
     steadfast_index_puts_total Counter [] "Records written into the index"
     steadfast_index_scans_total Counter [] "Scans that the index has answered"
+    steadfast_last_healing_timestamp_seconds Gauge [] "When this node healed damaged files at its start, or 0"
     steadfast_last_backup_timestamp_seconds Gauge [] "When this node last sent a whole backup, since its start"
     steadfast_last_log_index Gauge [] "The last entry of this node's log"
     steadfast_leader Gauge [] "1 if this node leads a majority, else 0"

@@ -16,9 +16,8 @@ pub enum LogError {
     },
     /// Bytes that were durable have changed.
     #[error(
-        "log file {} is damaged at byte {offset}: {what}; do not repair it: remove this node from \
-         the cluster (`steadfast cluster remove`) and start one with a new --node-id, an empty \
-         --data-dir and --join", file.display()
+        "log file {} is damaged at byte {offset}: {what}; do not repair it: a node heals it from a \
+         majority of other voters when it starts. If there is none, restore a backup", file.display()
     )]
     Damaged {
         file: PathBuf,
@@ -29,9 +28,9 @@ pub enum LogError {
     },
     /// A file of the log is missing.
     #[error(
-        "log file {} is missing; check that the whole data directory was copied and is mounted. \
-         Only if the file is lost: remove this node from the cluster (`steadfast cluster remove`) \
-         and start one with a new --node-id, an empty --data-dir and --join", file.display()
+        "log file {} is missing; a node heals it from a majority of other voters when it starts. \
+         If there is none, check that the whole data directory was copied and is mounted, and only \
+         then restore a backup", file.display()
     )]
     Missing {
         /// The missing file.
@@ -78,6 +77,12 @@ pub enum LogFault {
 }
 
 impl LogError {
+    /// Returns whether the other nodes can mend this error.
+    #[must_use]
+    pub fn is_damage(&self) -> bool {
+        matches!(self, Self::Damaged { .. } | Self::Missing { .. })
+    }
+
     pub(super) fn io(what: &'static str, path: &Path) -> impl FnOnce(io::Error) -> LogError {
         move |source| LogError::Io {
             what,
@@ -96,6 +101,17 @@ impl LogError {
 }
 
 impl LogFault {
+    pub(super) fn of_read(path: &Path, offset: u64) -> impl FnOnce(io::Error) -> LogFault {
+        move |error| match crate::damage::is_bad_block(&error) {
+            true => LogFault::Damaged {
+                file: path.to_path_buf(),
+                offset,
+                what: error.to_string(),
+            },
+            false => LogFault::io("read", path)(error),
+        }
+    }
+
     pub(super) fn io(what: &'static str, path: &Path) -> impl FnOnce(io::Error) -> LogFault {
         move |error| LogFault::Io {
             what,

@@ -115,7 +115,7 @@ impl FileRange {
         let read = self
             .file
             .read_at(self.start, &mut bytes)
-            .map_err(LogFault::io("read", &path))?;
+            .map_err(LogFault::of_read(&path, self.start))?;
         bytes.truncate(read);
         let bytes = Bytes::from(bytes);
         for (position, offset) in self.entries {

@@ -8,6 +8,7 @@ use super::entries::Entries;
 use super::record::{HEADER_BYTES, Kind, Parsed, Record, Start, parse, synced_beyond};
 use super::segment::{self, Head, MAGIC, read_all};
 use super::{LogError, LogOptions, Recovered};
+use crate::damage::is_bad_block;
 use crate::disk::{Disk, DiskFile};
 use crate::position::Position;
 use bytes::Bytes;
@@ -157,7 +158,10 @@ fn segment_numbers(disk: &dyn Disk, dir: &Path) -> Result<Vec<u32>, LogError> {
 fn load(disk: &dyn Disk, dir: &Path, number: u32) -> Result<Segment, LogError> {
     let path = segment::path(dir, number);
     let file = disk.open(&path).map_err(LogError::io("open", &path))?;
-    let bytes = read_all(file.as_ref()).map_err(LogError::io("read", &path))?;
+    let bytes = read_all(file.as_ref()).map_err(|error| match is_bad_block(&error) {
+        true => LogError::damaged(&path, 0, error.to_string()),
+        false => LogError::io("read", &path)(error),
+    })?;
     Ok(Segment {
         number,
         path,

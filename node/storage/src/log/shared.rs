@@ -4,7 +4,7 @@
 use super::entries::Entries;
 use super::record::{ENTRY_BYTES, HEADER_BYTES, MAX_APPEND_BYTES, MAX_VOTE_BYTES};
 use super::{Done, LogEntry, LogFault};
-use crate::disk::DiskFile;
+use crate::disk::{Disk, DiskFile};
 use crate::position::Position;
 use bytes::Bytes;
 use parking_lot::{Condvar, Mutex, MutexGuard};
@@ -150,6 +150,7 @@ impl Inner {
 }
 
 pub(super) struct Shared {
+    pub(super) disk: Arc<dyn Disk>,
     pub(super) dir: PathBuf,
     pub(super) inner: Mutex<Inner>,
     /// Wakes a writer that runs on its own thread.
@@ -160,14 +161,22 @@ pub(super) struct Shared {
 }
 
 impl Shared {
-    pub(super) fn new(dir: PathBuf, inner: Inner) -> Shared {
+    pub(super) fn new(disk: Arc<dyn Disk>, dir: PathBuf, inner: Inner) -> Shared {
         let poison = watch::Sender::new(None);
         Shared {
+            disk,
             dir,
             inner: Mutex::new(inner),
             work: Condvar::new(),
             work_on_task: Notify::new(),
             poison,
+        }
+    }
+
+    /// Tells the next start of damage.
+    pub(super) fn note(&self, fault: &LogFault) {
+        if matches!(fault, LogFault::Damaged { .. }) {
+            crate::damage::found(&*self.disk, &self.dir);
         }
     }
 

@@ -91,7 +91,7 @@ pub(super) fn start(
         closed: false,
         counters: LogCounters::default(),
     };
-    let shared = Arc::new(Shared::new(dir.to_path_buf(), inner));
+    let shared = Arc::new(Shared::new(disk.clone(), dir.to_path_buf(), inner));
     let writer = LogWriter {
         shared: shared.clone(),
         disk,

@@ -220,11 +220,7 @@ impl BackupWriter {
     pub fn finish(self) -> Result<BackupFolder, StateError> {
         let mut folder = self.folder;
         let (disk, dir) = (&*folder.disk, &folder.dir);
-        for entry in &self.staging.finish()?.moved {
-            let from = staged_path(dir, &entry.name);
-            disk.rename(&from, &dir.join(&entry.name))
-                .map_err(StateError::io("rename", &from))?;
-        }
+        self.staging.finish()?.rename(disk, dir)?;
         save(disk, dir, &self.manifest)?;
         for name in unlisted(disk, dir, self.manifest.files())? {
             let path = dir.join(name);

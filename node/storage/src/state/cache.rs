@@ -96,9 +96,19 @@ impl Cache {
     /// Gives the error of a read to the keeper, so that the node stops whoever has met it.
     pub(crate) fn report(&self, error: StateError) -> StateFault {
         let fault = StateFault::Unreadable(error.to_string());
+        self.note(&error);
         self.fault.lock().get_or_insert(error);
         self.wake.wake();
         fault
+    }
+
+    /// Tells the next start of damage.
+    pub(crate) fn note(&self, error: &StateError) {
+        if let StateError::Damaged { file, .. } = error
+            && let Some(dir) = file.parent()
+        {
+            crate::damage::found(&*self.disk, dir);
+        }
     }
 
     pub(crate) fn take_fault(&self) -> Result<(), StateError> {

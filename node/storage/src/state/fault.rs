@@ -14,9 +14,9 @@ pub struct IndexError(pub String);
 pub enum StateError {
     /// A file is missing, truncated or changed. The node must not run with it.
     #[error(
-        "state file {} is damaged: {what}; check that the whole data directory was copied and is \
-         mounted. If so, remove this node from the cluster (`steadfast cluster remove`) and \
-         start one with a new --node-id, an empty --data-dir and --join", file.display()
+        "state file {} is damaged: {what}; a node heals it from another member when it starts. If \
+         there is none, check that the whole data directory was copied and is mounted, and only \
+         then restore a backup", file.display()
     )]
     Damaged {
         file: PathBuf,
@@ -44,6 +44,12 @@ pub enum StateError {
 }
 
 impl StateError {
+    /// Returns whether another node's files can mend this error.
+    #[must_use]
+    pub fn is_damage(&self) -> bool {
+        matches!(self, Self::Damaged { .. })
+    }
+
     pub(crate) fn backup(dir: &Path, what: impl Into<String>) -> Self {
         Self::Backup {
             dir: dir.to_path_buf(),

@@ -178,8 +178,9 @@ impl PinnedManifest {
     /// [`StateError::Damaged`] for the first file that does not match the manifest, and
     /// [`StateError::Io`].
     pub fn check(&self) -> Result<(), StateError> {
-        let disk = &*self.0.cache.disk;
-        self.0.tables().try_for_each(|file| check_table(disk, file))
+        let (cache, mut tables) = (&self.0.cache, self.0.tables());
+        let checked = tables.try_for_each(|file| check_table(&*cache.disk, file));
+        checked.inspect_err(|error| cache.note(error))
     }
 
     /// Reads one file and compares it with the manifest. Damage also ends the keeper.

@@ -34,6 +34,8 @@ const MERGES_MAX: usize = 3;
 const CHECK_RATE_DIVISOR: u64 = 4;
 /// An idle keeper looks this often whether a waiting merge has room, or a replaced file is free.
 const ROOM_CHECK_INTERVAL: Duration = Duration::from_secs(5);
+/// Nothing wakes the keeper of a cluster without writes, but its files are due for a check some day.
+const IDLE_MAX: Duration = Duration::from_secs(60 * 60);
 
 /// Does the background work of a [`StateStore`](super::StateStore). Each store needs exactly one
 /// running keeper, because nothing becomes durable without it.
@@ -90,7 +92,7 @@ impl<R: Record> Keeper<R> {
             match self.timed_step()? {
                 KeeperStep::Worked => {}
                 KeeperStep::Rest(pause) => self.shared.wake.wait(Some(pause)),
-                KeeperStep::Idle => self.shared.wake.wait(None),
+                KeeperStep::Idle => self.shared.wake.wait(Some(IDLE_MAX)),
                 KeeperStep::Stopped => return Ok(()),
             }
         }
@@ -121,7 +123,7 @@ impl<R: Record> Keeper<R> {
             return Ok(step);
         }
         let checked = self.check.step(&self.shared.stored());
-        if checked.inspect_err(|_| self.shared.stop())? {
+        if checked.inspect_err(|error| self.fail(error))? {
             return Ok(self.rest(CHECK_STEP_BYTES * CHECK_RATE_DIVISOR));
         }
         Ok(
@@ -152,7 +154,12 @@ impl<R: Record> Keeper<R> {
     /// # Errors
     /// The same as [`Keeper::run`]. After an error, the keeper must be dropped.
     pub fn step(&mut self) -> Result<KeeperStep, StateError> {
-        self.try_step().inspect_err(|_| self.shared.stop())
+        self.try_step().inspect_err(|error| self.fail(error))
+    }
+
+    fn fail(&self, error: &StateError) {
+        self.shared.stored().cache.note(error);
+        self.shared.stop();
     }
 
     fn try_step(&mut self) -> Result<KeeperStep, StateError> {

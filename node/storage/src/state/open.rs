@@ -33,7 +33,7 @@ pub(crate) fn open<R: Record>(
 ) -> Result<Shared<R>, StateError> {
     disk.create_dir_all(dir)
         .map_err(StateError::io("create", dir))?;
-    let manifest = match load(&*disk, dir)? {
+    let manifest = match manifest_of(&*disk, dir)? {
         Some(manifest) => {
             // A killed process may have renamed files without syncing the directory. After opening,
             // the state counts as durable and the log is purged, so the directory must be synced
@@ -41,7 +41,11 @@ pub(crate) fn open<R: Record>(
             disk.sync_dir(dir).map_err(StateError::io("fsync", dir))?;
             manifest
         }
-        None => start_empty(&*disk, dir)?,
+        None => {
+            let empty = Manifest::default();
+            save(&*disk, dir, &empty)?;
+            empty
+        }
     };
     clean(&*disk, dir, &manifest)?;
     let is_low = |space| Room::new(space, options.min_free_bytes, 0).free_space().low;
@@ -83,18 +87,16 @@ pub(crate) fn open<R: Record>(
     Ok(shared)
 }
 
-/// Creates an empty state. Fails when the directory has state files, because then the manifest was
-/// lost.
-fn start_empty(disk: &dyn Disk, dir: &Path) -> Result<Manifest, StateError> {
+/// Returns `None` for a new directory. One that has state files has lost its manifest.
+pub(super) fn manifest_of(disk: &dyn Disk, dir: &Path) -> Result<Option<Manifest>, StateError> {
+    let manifest = load(disk, dir)?;
     let names = disk.list(dir).map_err(StateError::io("list", dir))?;
-    if names.iter().any(|name| is_data(name)) {
+    if manifest.is_none() && names.iter().any(|name| is_data(name)) {
         return Err(StateError::damaged(
             &dir.join(MANIFEST_FILE),
             "it is missing",
         ));
     }
-    let manifest = Manifest::default();
-    save(disk, dir, &manifest)?;
     Ok(manifest)
 }
 

@@ -4,6 +4,7 @@
 
 use super::fault::StateError;
 use super::record::{MAX_KEY_BYTES, MAX_VALUE_BYTES};
+use crate::damage::is_bad_block;
 use crate::disk::DiskFile;
 use bytes::{Buf, BufMut, Bytes};
 use std::cell::RefCell;
@@ -135,7 +136,10 @@ pub(crate) fn read_exact(
     while !buffer.is_empty() {
         let count = file
             .read_at(offset, buffer)
-            .map_err(StateError::io("read", path))?;
+            .map_err(|error| match is_bad_block(&error) {
+                true => StateError::damaged(path, error.to_string()),
+                false => StateError::io("read", path)(error),
+            })?;
         if count == 0 {
             return Err(StateError::damaged(path, "it is cut"));
         }

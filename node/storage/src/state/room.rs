@@ -4,7 +4,7 @@ use super::record::Record;
 use super::shared::Shared;
 use crate::disk::Space;
 
-/// The disk counts as full when less than an eighth of the limit for [`FreeSpace::low`] is free.
+/// The disk counts as empty when less than an eighth of the limit for [`FreeSpace::low`] is free.
 const EMPTY_DIVISOR: u64 = 8;
 
 /// Free space on the device that holds the state.
@@ -15,6 +15,8 @@ pub struct FreeSpace {
     /// Whether the free space that the overlays will leave is below both
     /// [`StateOptions::min_free_bytes`] and 5 % of the device. The node should then refuse work that needs more space.
     pub low: bool,
+    /// Whether it is below half of that limit. The node should then only take work that frees space.
+    pub full: bool,
     /// Whether free space is below an eighth of that limit. The log and the next delta file soon
     /// need the rest, so the node should stop while it can still do so cleanly.
     pub empty: bool,
@@ -66,6 +68,7 @@ impl Room {
         FreeSpace {
             space: self.space,
             low: self.space.free <= self.low_bytes + self.overlay_bytes,
+            full: self.space.free <= self.low_bytes / 2 + self.overlay_bytes,
             empty: self.space.free <= self.low_bytes / EMPTY_DIVISOR,
         }
     }

@@ -94,8 +94,20 @@ pub struct Staging {
 #[derive(Debug)]
 pub struct Staged {
     pub(crate) manifest: Manifest,
-    pub(crate) moved: Vec<FileEntry>,
+    moved: Vec<FileEntry>,
     pub(crate) _held: Arc<dyn Debug + Send + Sync>,
+}
+
+impl Staged {
+    /// Gives the received files their final names, durably.
+    pub(crate) fn rename(&self, disk: &dyn Disk, dir: &Path) -> Result<(), StateError> {
+        for entry in &self.moved {
+            let from = staged_path(dir, &entry.name);
+            disk.rename(&from, &dir.join(&entry.name))
+                .map_err(StateError::io("rename", &from))?;
+        }
+        disk.sync_dir(dir).map_err(StateError::io("fsync", dir))
+    }
 }
 
 impl Staging {
@@ -120,6 +132,20 @@ impl Staging {
             open: None,
             held,
         })
+    }
+
+    /// Refuses a transfer whose rest needs more than `room` bytes.
+    pub(crate) fn check_room(&self, room: u64) -> Result<(), StateError> {
+        let rests = self.missing.iter();
+        let rests = rests.map(|file| file.len - self.received(&file.name));
+        let needed = rests.fold(0, u64::saturating_add);
+        if needed > room {
+            return Err(StateError::Staged(format!(
+                "its files need {needed} more bytes, and the disk has room for {room}; free some \
+                 space or enlarge the disk"
+            )));
+        }
+        Ok(())
     }
 
     /// Returns the files that must be written, with their lengths.

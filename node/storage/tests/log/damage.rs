@@ -259,3 +259,27 @@ fn other_files_are_left_alone() {
         .unwrap();
     assert!(try_open(&disk, small()).is_ok());
 }
+
+#[test]
+fn a_replacement_that_is_cut_off_leaves_the_damage_or_the_new_log() {
+    let mut replaced = 0;
+    for (call, seed) in (1..30).flat_map(|call| (0..8).map(move |seed| (call, seed))) {
+        let disk = filled(40, 500);
+        assert!(segments(&disk).len() > 2);
+        let (log, ..) = try_open(&disk, small()).unwrap();
+        log.note_loss().unwrap();
+        drop(log);
+        disk.cut_power_at(call);
+        let (dir, end) = (segment(1).parent().unwrap().to_owned(), position(2, 99));
+        let result = steadfast_storage::log::replace(&disk, &dir, small(), b"vote", end);
+        match try_open(&disk.crash(CrashLoss::Seeded(seed)), small()) {
+            Ok((.., found)) => {
+                assert_eq!((found.purged, found.last), (Some(end), Some(end)));
+                assert_eq!(found.vote.as_deref(), Some(&b"vote"[..]));
+                replaced += 1;
+            }
+            Err(error) => assert!(error.is_damage() && result.is_err(), "{error}"),
+        }
+    }
+    assert!(replaced > 0);
+}

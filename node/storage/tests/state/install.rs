@@ -5,7 +5,7 @@ use steadfast_storage::disk::{CrashLoss, Disk};
 use steadfast_storage::format::Format;
 use steadfast_storage::state::{Manifest, PinnedManifest, Staged, Staging, StateError};
 
-fn grow(rigs: &mut [&mut Rig], numbers: &mut Numbers, marks: u32) {
+pub(super) fn grow(rigs: &mut [&mut Rig], numbers: &mut Numbers, marks: u32) {
     for _ in 0..marks {
         for _ in 0..3 {
             let changes = numbers.changes();
@@ -21,7 +21,7 @@ fn grow(rigs: &mut [&mut Rig], numbers: &mut Numbers, marks: u32) {
 }
 
 /// Copies the missing files in small pieces.
-fn receive(mut staging: Staging, from: &PinnedManifest) -> Result<Staged, StateError> {
+pub(super) fn receive(mut staging: Staging, from: &PinnedManifest) -> Result<Staged, StateError> {
     for file in staging.missing().to_vec() {
         let mut offset = 0;
         while offset < file.len {

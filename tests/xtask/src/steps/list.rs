@@ -109,7 +109,7 @@ fn real_processes(seed: u64) -> Vec<Step> {
 
 /// Runs with real processes, in which all faults must happen. Every machine can do the first. The
 /// others need namespaces, a TUN device and loop devices, and are skipped without them.
-fn real_faults() -> [Step; 5] {
+fn real_faults() -> [Step; 6] {
     let run = |name: &str, options: &str| {
         let command = format!("xtask jepsen --no-build --where-possible --seed 1 {options}");
         step(Waits, &format!("real faults: {name}"), &command)
@@ -120,7 +120,8 @@ fn real_faults() -> [Step; 5] {
         "isolate-leader,one-way-to-leader,bridge,lossy-network,reset-connections,cut-answers";
     let disks = "power-cut-all,power-cut,pause-power-cut,disk-errors,full-disk,slow-disk";
     let members =
-        "membership,lost-disk,flip-log,truncate-index,memory-limit,slow-consumer,restored-backup";
+        "membership,lost-disk,truncate-index,low-disks,memory-limit,slow-consumer,restored-backup";
+    let files = "flip-log,flip-delta,flip-manifest,flip-identity,truncate-log";
     // A run of its own, because a restore leaves the checkers no logs and digests of earlier faults.
     let majority = "--nemesis kill-leader,lost-majority --require lost-majority --time-limit 15";
     [
@@ -128,6 +129,7 @@ fn real_faults() -> [Step; 5] {
         run("network", &(minute(network) + " --tls")),
         run("disks", &minute(disks)),
         run("members and files", &(minute(members) + " --tls")),
+        run("damaged files", &(minute(files) + " --nodes 5")),
         run("lost majority", majority),
     ]
 }

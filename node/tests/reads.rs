@@ -289,3 +289,52 @@ async fn a_repeated_task_carries_no_query_that_came_after_a_newer_signal() {
     queries.shutdown().await;
     node.stop().await;
 }
+
+#[tokio::test]
+async fn a_query_that_waits_through_a_start_delay_ends_with_its_workflow() {
+    let dir = tempfile::tempdir().unwrap();
+    let (node, mut client) = start(dir.path(), None).await;
+    let mut start = request!(StartWorkflowExecutionRequest, workflow_id: "late".into());
+    start.workflow_type.get_or_insert_default().name = "T".into();
+    start.task_queue.get_or_insert_default().name = "q".into();
+    start.workflow_start_delay.get_or_insert_default().seconds = 25;
+    client.start_workflow_execution(start).await.unwrap();
+    let mut query = request!(QueryWorkflowRequest);
+    query.execution.get_or_insert_default().workflow_id = "late".into();
+    query.query.get_or_insert_default().query_type = "state".into();
+    let execution = query.execution.clone();
+    let (mut query, mut asks) = (tonic::Request::new(query), client.clone());
+    query.set_timeout(PATIENCE);
+    let mut answer = tokio::spawn(async move { asks.query_workflow(query).await });
+    let early = tokio::time::timeout(Duration::from_millis(300), &mut answer).await;
+    assert!(early.is_err(), "{early:?}");
+    let stop = request!(TerminateWorkflowExecutionRequest, workflow_execution: execution);
+    client.terminate_workflow_execution(stop).await.unwrap();
+    let refusal = answer.await.unwrap().unwrap_err();
+    assert!(refusal.message().contains("closed before"), "{refusal}");
+    node.stop().await;
+}
+
+#[tokio::test]
+async fn archival_cannot_be_enabled() {
+    use steadfast_proto::temporal::enums::v1::ArchivalState;
+    let dir = tempfile::tempdir().unwrap();
+    let (node, mut client) = start(dir.path(), None).await;
+    for (state, is_taken) in [
+        (ArchivalState::Disabled, true),
+        (ArchivalState::Enabled, false),
+    ] {
+        let mut update = request!(UpdateNamespaceRequest);
+        update.config.get_or_insert_default().history_archival_state = state.into();
+        assert_eq!(client.update_namespace(update).await.is_ok(), is_taken);
+        let mut register =
+            request!(RegisterNamespaceRequest, visibility_archival_state: state.into());
+        register.namespace = state.as_str_name().into();
+        register
+            .workflow_execution_retention_period
+            .get_or_insert_default()
+            .seconds = 86_400;
+        assert_eq!(client.register_namespace(register).await.is_ok(), is_taken);
+    }
+    node.stop().await;
+}

@@ -13,6 +13,7 @@ pub mod history;
 #[cfg(test)]
 pub(crate) mod memory;
 pub mod namespace;
+pub mod nexus_backlog;
 pub mod nexus_execution;
 pub mod queue;
 pub mod schedule;

@@ -1,12 +1,15 @@
-//! Fetches a document by its URL, as usual HTTP clients do: with a name, credentials and redirects.
+//! Fetches a document by its URL, as usual HTTP clients do: with a name, credentials, redirects, and
+//! the proxy of `HTTPS_PROXY`, `HTTP_PROXY` and `NO_PROXY`.
 
-use crate::dial::Dialer;
-use crate::http_get::HttpConnection;
+mod route;
+
 use base64::prelude::{BASE64_STANDARD, Engine};
 use http::{Request, StatusCode, Uri, header};
+use hyper_util::client::proxy::matcher::Matcher;
 use percent_encoding::percent_decode_str;
 use std::io;
 use std::time::Duration;
+use tokio::time::timeout;
 
 /// Go's client follows as many.
 const REDIRECTS_MAX: usize = 10;
@@ -16,16 +19,14 @@ const USER_AGENT: &str = concat!("steadfast/", env!("CARGO_PKG_VERSION"));
 /// Returns the body of the answer with the status 200. `limit` holds for each step, so the caller
 /// must limit the whole.
 pub async fn fetch(url: &Uri, limit: Duration) -> io::Result<Vec<u8>> {
+    fetch_by(&Matcher::from_env(), url, limit).await
+}
+
+async fn fetch_by(proxies: &Matcher, url: &Uri, limit: Duration) -> io::Result<Vec<u8>> {
     let mut url = url.clone();
     for _ in 0..=REDIRECTS_MAX {
-        let (dialer, port) = match url.scheme_str() {
-            Some("http") => (Dialer::Plaintext, 80),
-            Some(_) | None => (Dialer::Public, 443),
-        };
-        let (host, port) = (url.host().unwrap_or(""), url.port_u16().unwrap_or(port));
-        let mut connection =
-            HttpConnection::dial(&dialer, &format!("{host}:{port}"), limit).await?;
-        let (head, body) = connection.send(request(&url), limit).await?;
+        let (mut connection, request) = timeout(limit, route::open(proxies, &url)).await??;
+        let (head, body) = connection.send(request, limit).await?;
         let location = head.headers.get(header::LOCATION);
         match (head.status, location.and_then(|it| it.to_str().ok())) {
             (StatusCode::OK, _) => return Ok(body),
@@ -135,6 +136,55 @@ mod tests {
         }
         let error = fetch_after(REDIRECTS_MAX + 1).await.unwrap_err();
         assert!(error.to_string().contains("10 redirects"), "{error}");
+    }
+
+    #[tokio::test]
+    async fn a_proxy_gets_the_requests_for_other_machines() {
+        let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
+        let address = listener.local_addr().unwrap();
+        let (heads, mut seen) = tokio::sync::mpsc::channel(1);
+        tokio::spawn(async move {
+            for status in ["200 OK", "407 Who", "200 OK", "200 OK"] {
+                let (mut socket, _) = listener.accept().await.unwrap();
+                let mut head = Vec::new();
+                while !head.ends_with(b"\r\n\r\n") {
+                    head.push(socket.read_u8().await.unwrap());
+                }
+                let answer = format!("HTTP/1.1 {status}\r\ncontent-length: 0\r\n\r\n");
+                socket.write_all(answer.as_bytes()).await.unwrap();
+                heads.send(String::from_utf8(head).unwrap()).await.unwrap();
+            }
+        });
+        let proxies = Matcher::builder().all(format!("http://u:p@{address}"));
+        let (proxies, own) = (proxies.build(), format!("http://{address}/keys"));
+        for (url, line, error) in [
+            (
+                "http://a:b@idp.invalid/keys?v=1",
+                "GET http://idp.invalid/keys?v=1 ",
+                "",
+            ),
+            (
+                "https://idp.invalid/keys",
+                "CONNECT idp.invalid:443 ",
+                "407",
+            ),
+            (
+                "https://idp.invalid:8443/keys",
+                "CONNECT idp.invalid:8443 ",
+                "TLS",
+            ),
+            (&own, "GET /keys ", ""),
+        ] {
+            let fetched = fetch_by(&proxies, &url.parse().unwrap(), Duration::from_secs(30)).await;
+            let text = fetched.err().map(|it| it.to_string()).unwrap_or_default();
+            assert!(
+                text.contains(error) && text.is_empty() == error.is_empty(),
+                "{text}"
+            );
+            let head = seen.recv().await.unwrap();
+            assert!(head.starts_with(line), "{head}");
+            assert_eq!(head.contains("proxy-authorization: Basic dTpw"), url != own);
+        }
     }
 
     #[test]

@@ -36,7 +36,11 @@ impl HttpConnection {
 
     /// Connects to `HOST:PORT`.
     pub async fn dial(dialer: &Dialer, address: &str, limit: Duration) -> io::Result<Self> {
-        let stream = TokioIo::new(timeout(limit, dialer.connect(address)).await??);
+        Self::over(timeout(limit, dialer.connect(address)).await??, address).await
+    }
+
+    pub(crate) async fn over(stream: Stream, address: &str) -> io::Result<Self> {
+        let stream = TokioIo::new(stream);
         let (sender, driver) = http1::handshake(stream).await.map_err(io::Error::other)?;
         Ok(Self {
             sender,

@@ -16,6 +16,7 @@ pub mod http_get;
 pub mod http_post;
 mod listener;
 mod origin;
+mod p521;
 mod pem;
 mod tls;
 

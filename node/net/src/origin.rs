@@ -61,7 +61,7 @@ pub enum Refusal {
     Plaintext,
     #[error(
         "this port requires a client certificate; the client sent none, or has none of a CA that \
-         the server trusts, or its key is not {KEY_KINDS}"
+         the server trusts, or its key is neither P-521 nor {KEY_KINDS}"
     )]
     NoCertificate,
     #[error("the client certificate is not accepted: {0}")]

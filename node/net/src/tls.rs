@@ -200,8 +200,15 @@ impl Loaded {
     deprecated,
     reason = "ring lacks post-quantum keys, but builds in seconds"
 )]
+pub(crate) fn ring_provider() -> CryptoProvider {
+    ring::default_provider()
+}
+
 pub(crate) fn provider() -> Arc<CryptoProvider> {
-    Arc::new(ring::default_provider())
+    Arc::new(CryptoProvider {
+        signature_verification_algorithms: *crate::p521::ALGORITHMS,
+        ..ring_provider()
+    })
 }
 
 fn identity([chain, key]: &[Pem; 2]) -> Result<Arc<SingleCertAndKey>, TlsError> {

@@ -22,6 +22,7 @@ mod schedule;
 mod schedules;
 mod start;
 mod task_queues;
+mod temporal_links;
 #[cfg(test)]
 mod tests;
 mod text;
@@ -31,6 +32,8 @@ mod visit;
 mod workers;
 mod workflow;
 mod workflows;
+
+pub use temporal_links::follow_temporal_link;
 
 use axum::Router;
 use axum::response::{IntoResponse, Redirect, Response};

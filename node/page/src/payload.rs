@@ -112,6 +112,25 @@ fn chain(failure: &Failure) -> impl Iterator<Item = &Failure> {
 
 /// Returns the first message that says more than "an activity or a child failed".
 pub(crate) fn cause(failure: &Failure) -> &str {
+    &telling(failure).message
+}
+
+/// As [`cause`], with the type of the error. Python's `KeyError` has only the key as its message.
+pub(crate) fn typed_cause(failure: &Failure) -> String {
+    let Failure {
+        message,
+        failure_info,
+        ..
+    } = telling(failure);
+    match failure_info {
+        Some(FailureInfo::ApplicationFailureInfo(info)) if !message.contains(&info.r#type) => {
+            format!("{}: {message}", info.r#type)
+        }
+        Some(_) | None => message.clone(),
+    }
+}
+
+fn telling(failure: &Failure) -> &Failure {
     let only_wraps = |failure: &Failure| {
         use FailureInfo::{ActivityFailureInfo, ChildWorkflowExecutionFailureInfo};
         let info = &failure.failure_info;
@@ -121,7 +140,7 @@ pub(crate) fn cause(failure: &Failure) -> &str {
         )
     };
     let found = chain(failure).find(|it| !only_wraps(it) && !it.message.is_empty());
-    &found.unwrap_or(failure).message
+    found.unwrap_or(failure)
 }
 
 /// Returns a failure with its causes and stack traces.

@@ -233,6 +233,12 @@ class TimeSkipping(unittest.IsolatedAsyncioTestCase):
             await (await self.start("Waits", execution_timeout=MONTH)).result()
         self.assertIsInstance(failed.exception.cause, WorkflowTimeout)
 
+    async def test_a_forgotten_signal_ends_with_the_default_time_out(self) -> None:
+        with self.assertRaises(WorkflowFailureError) as failed:
+            await (await self.start("Waits")).result()
+        self.assertIsInstance(failed.exception.cause, WorkflowTimeout)
+        self.assertEqual(await self.days_passed(), 3_650)
+
     async def test_sleeps_in_parallel_overlap(self) -> None:
         # Holds the clock until both sleeps have begun.
         await self.start("Hello", "Ada", task_queue="late")

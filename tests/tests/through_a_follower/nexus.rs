@@ -281,3 +281,61 @@ async fn a_repeated_callback_has_succeeded_and_a_late_one_has_failed() -> Result
     }
     Ok(())
 }
+
+#[tokio::test]
+async fn a_queue_shows_and_limits_its_operations_and_a_huge_result_fails_one() -> Result<(), Error>
+{
+    use steadfast_proto::temporal::taskqueue::v1::RateLimit;
+    let cluster = Cluster::start(3).await?;
+    let follower = cluster.leader().await? % 3 + 1;
+    let mut client = cluster.service(follower).await?;
+    let describe = wire::DescribeTaskQueueRequest {
+        namespace: "default".to_owned(),
+        task_queue: queue("large"),
+        task_queue_type: TaskQueueType::Nexus.into(),
+        report_stats: true,
+        ..Default::default()
+    };
+    let reader = client.clone();
+    let described = async || reader.clone().describe_task_queue(describe.clone()).await;
+    let backlog = async || {
+        let stats = described().await?.into_inner().stats.unwrap_or_default();
+        Ok::<_, Status>(stats.approximate_backlog_count)
+    };
+    call(&cluster, follower, "other").await?;
+    call(&cluster, follower, "large").await?;
+    assert_eq!(backlog().await?, 1);
+    let task = poll(client.clone(), "large").await?;
+    assert_eq!(backlog().await?, 0);
+
+    let mut sync = start_operation_response::Sync::default();
+    sync.payload.get_or_insert_default().data = vec![b'x'; 5_000_000].into();
+    let variant = Some(start_operation_response::Variant::SyncSuccess(sync));
+    let start = response::Variant::StartOperation(nexus::StartOperationResponse { variant });
+    let answer = wire::RespondNexusTaskCompletedRequest {
+        task_token: task.task_token,
+        response: Some(nexus::Response {
+            variant: Some(start),
+        }),
+        ..Default::default()
+    };
+    client.respond_nexus_task_completed(answer).await?;
+    assert_eq!(pending(client.clone(), "large").await?, []);
+
+    let mut limit = wire::UpdateTaskQueueConfigRequest {
+        namespace: "default".to_owned(),
+        task_queue: "large".to_owned(),
+        task_queue_type: TaskQueueType::Nexus.into(),
+        ..Default::default()
+    };
+    let update = limit
+        .update_fairness_key_rate_limit_default
+        .get_or_insert_default();
+    update.rate_limit = Some(RateLimit {
+        requests_per_second: 2.0,
+    });
+    client.update_task_queue_config(limit).await?;
+    let effective = described().await?.into_inner().effective_rate_limit;
+    assert_eq!(effective.map(|it| it.requests_per_second), Some(2.0));
+    Ok(())
+}

@@ -108,7 +108,7 @@ pub(crate) fn find_by_token(
 }
 
 /// Returns the operation of a call, the call's state and its finished attempts.
-fn find(
+pub(crate) fn find(
     tables: &dyn Tables,
     call: &CallRef,
 ) -> Result<Option<(NexusOperation, NexusCallState, i32)>, Fault> {
@@ -179,7 +179,10 @@ pub(crate) fn find_endpoint(
 }
 
 /// Returns the endpoint's name and target as they are now.
-fn find_target(tables: &dyn Tables, operation: &NexusOperation) -> Result<(String, Target), Fault> {
+pub(crate) fn find_target(
+    tables: &dyn Tables,
+    operation: &NexusOperation,
+) -> Result<(String, Target), Fault> {
     let Some(found) = find_endpoint(tables, operation)? else {
         return Ok((operation.endpoint.clone(), Target::Missing));
     };

@@ -224,7 +224,7 @@ fn workflow_task(run: &Run, now: Now) -> Vec<Reason> {
                 Some(cause) => { "fails (" (text::words(cause).to_lowercase()) ")" },
             }
             @if task.attempt > 1 { ", and is at attempt " (task.attempt) }
-            @if let Some(failure) = failed.failure { ": " (quoted(payload::cause(failure))) }
+            @if let Some(failure) = failed.failure { ": " (quoted(&payload::typed_cause(failure))) }
             "."
         };
         reasons.push(Reason {

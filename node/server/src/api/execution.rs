@@ -28,6 +28,7 @@ pub(crate) async fn start_workflow_execution(
     if request.request_id.is_empty() {
         request.request_id = api.uuid();
     }
+    super::test_service::default_timeout(api, &mut request.workflow_execution_timeout);
     let mutation = Mutation::StartWorkflowExecution(request.into());
     match api.propose(Class::Fills, mutation).await? {
         Reply::Started {
@@ -79,6 +80,7 @@ pub(crate) async fn signal_with_start_workflow_execution(
     if request.request_id.is_empty() {
         request.request_id = api.uuid();
     }
+    super::test_service::default_timeout(api, &mut request.workflow_execution_timeout);
     let mutation = Mutation::SignalWithStartWorkflowExecution(request.into());
     match api.propose(Class::Fills, mutation).await? {
         Reply::Started {

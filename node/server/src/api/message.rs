@@ -92,9 +92,7 @@ fn ready(run: &StoredRun, now: Timestamp, deadline: Instant) -> Result<(), Statu
         if started_once {
             return Ok(());
         }
-        return Err(workflow_not_ready(
-            "Workflow execution closed before WorkflowTaskStarted event",
-        ));
+        return Err(workflow_not_ready(queries::CLOSED_EARLY));
     }
     let backoff = Duration::from_nanos(run.times.execution_at.since(now).0.max(0).cast_unsigned());
     let begins_too_late = backoff > deadline.saturating_duration_since(Instant::now());

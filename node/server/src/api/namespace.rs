@@ -12,7 +12,7 @@ use steadfast_engine::read::{describe, namespace};
 use steadfast_engine::rules::Rule;
 use steadfast_engine::tables::{Limits, Meta, Namespace};
 use steadfast_engine::{Mutation, Tables};
-use steadfast_proto::temporal::enums::v1::{NamespaceState, ReplicationState};
+use steadfast_proto::temporal::enums::v1::{ArchivalState, NamespaceState, ReplicationState};
 use steadfast_proto::temporal::namespace::v1 as namespace_wire;
 use steadfast_proto::temporal::replication::v1 as replication;
 use steadfast_proto::temporal::workflowservice::v1 as wire;
@@ -45,6 +45,10 @@ pub(crate) async fn register_namespace(
             &detail,
         ));
     }
+    refuse_archival([
+        request.history_archival_state(),
+        request.visibility_archival_state(),
+    ])?;
     let id = api.uuid();
     api.propose(
         Class::Fills,
@@ -139,6 +143,12 @@ pub(crate) async fn update_namespace(
     check_name(&request.namespace, &limits)?;
     let number = api.namespace_number(&request.namespace).await?;
     refuse_replication(&request)?;
+    if let Some(config) = &request.config {
+        refuse_archival([
+            config.history_archival_state(),
+            config.visibility_archival_state(),
+        ])?;
+    }
     // A shorter retention frees room, and a namespace has a limit of its size.
     api.propose(Class::Drains, Mutation::UpdateNamespace(request.into()))
         .await?;
@@ -187,6 +197,16 @@ fn refuse_replication(request: &wire::UpdateNamespaceRequest) -> Result<(), Stat
             "global namespace is not enabled on this cluster, cannot update global namespace or promote local namespace: {}",
             request.namespace
         )));
+    }
+    Ok(())
+}
+
+/// A user who trusted the archive would lose the histories at the end of their retention.
+fn refuse_archival(states: [ArchivalState; 2]) -> Result<(), Status> {
+    if states.contains(&ArchivalState::Enabled) {
+        return Err(invalid(
+            "this server has no archive; leave archival disabled, and choose a longer retention",
+        ));
     }
     Ok(())
 }

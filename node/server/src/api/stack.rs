@@ -17,6 +17,7 @@ mod caller;
 mod channels;
 mod forward;
 pub mod fuzz;
+mod large_result;
 mod limit;
 mod malformed;
 mod observe;

@@ -1,6 +1,7 @@
 //! Describes and configures task queues.
 
 mod enhanced;
+mod nexus;
 
 use super::status::{convert_fault, convert_refusal, invalid};
 use super::{Api, RequiredState, validate};
@@ -172,7 +173,12 @@ fn stats_by_priority(
     tables: &dyn steadfast_engine::Tables,
     queue: &QueueKey,
 ) -> Result<BTreeMap<i32, taskqueue::TaskQueueStats>, Status> {
-    let backlogs = queue::backlog_by_priority(tables, queue, BACKLOG_MAX);
+    let backlogs = match queue.kind {
+        TaskKind::Nexus => nexus::backlog(api, tables, queue),
+        TaskKind::Workflow | TaskKind::Activity => {
+            queue::backlog_by_priority(tables, queue, BACKLOG_MAX)
+        }
+    };
     Ok(stats_of(
         api,
         backlogs.map_err(|fault| convert_fault(&fault))?,
@@ -229,7 +235,12 @@ pub(super) fn version_stats(
         tasks: tasks.unwrap_or_default(),
         ..api.queue_rates(queue)
     };
-    let backlogs = queue::list_backlog_by_priority(view, list, BACKLOG_MAX);
+    let backlogs = match queue.kind {
+        TaskKind::Nexus => nexus::backlog_of_version(api, view, queue, version),
+        TaskKind::Workflow | TaskKind::Activity => {
+            queue::list_backlog_by_priority(view, list, BACKLOG_MAX)
+        }
+    };
     let by_priority = stats_of(api, backlogs.map_err(|fault| convert_fault(&fault))?);
     Ok((total(&by_priority, rates), by_priority))
 }

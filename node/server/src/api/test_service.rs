@@ -2,7 +2,7 @@
 
 use super::Api;
 use super::status::{convert_fault, convert_unavailable, invalid};
-use crate::leader::time_skipping::{SkipError, TimeSkipping};
+use crate::leader::time_skipping::{EXECUTION_TIMEOUT, SkipError, TimeSkipping};
 use crate::shard::Unavailable;
 use std::time::Duration;
 use steadfast_engine::read::namespace;
@@ -48,6 +48,13 @@ pub(super) async fn get_current_time(
 ) -> Result<wire::GetCurrentTimeResponse, Status> {
     let time = Some(skipping(api)?.now().to_proto());
     Ok(wire::GetCurrentTimeResponse { time })
+}
+
+/// Gives a start the default time-out of a server that skips time.
+pub(super) fn default_timeout(api: &Api, timeout: &mut Option<prost_types::Duration>) {
+    if api.shard.time_skipping().is_some() && timeout.unwrap_or_default() == Default::default() {
+        *timeout = Some(EXECUTION_TIMEOUT.to_proto());
+    }
 }
 
 fn skipping(api: &Api) -> Result<&TimeSkipping, Status> {

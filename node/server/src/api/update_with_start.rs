@@ -174,8 +174,10 @@ impl UpdateWithStart<'_> {
             &self.start.workflow_id,
             &asked.update_id,
         )?;
+        let mut start = self.start.clone();
+        super::test_service::default_timeout(self.api, &mut start.workflow_execution_timeout);
         let mutation = Mutation::ExecuteMultiOperation {
-            start: self.start.clone().into(),
+            start: start.into(),
             update: self.update.clone().into(),
         };
         let reply = self.api.propose(Class::Fills, mutation).await?;

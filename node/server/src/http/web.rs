@@ -107,8 +107,9 @@ impl Web {
                 .route("/ui/{*rest}", missing.clone())
                 .route("/api/{*rest}", missing);
         };
+        let links = axum::middleware::from_fn(steadfast_page::follow_temporal_link);
         steadfast_gateway::router(stack.clone())
-            .merge(steadfast_nexus::router(stack.clone()))
+            .merge(steadfast_nexus::router(stack.clone()).route_layer(links))
             .merge(steadfast_page::router(stack, self.options))
             .layer(from_fn_with_state(Arc::new(self.sites), refuse_other_sites))
     }

@@ -21,7 +21,12 @@ pub(super) fn release(
                 let assigned = led.and_then(|(_, leader)| leader.matching.assign(poll, &task));
                 core.deliver(poll, &task, assigned);
             }
-            (Effect::RunChanged { run, closed }, _) => core.wake_watchers(&run, closed),
+            (Effect::RunChanged { run, closed }, _) => {
+                core.wake_watchers(&run, closed);
+                if let Some((_, leader)) = led.filter(|_| closed) {
+                    leader.queries.recheck(&run);
+                }
+            }
             (
                 Effect::UpdateChanged {
                     run,
@@ -59,7 +64,7 @@ pub(super) fn release(
                 claim::request(office, &queue);
             }
             (Effect::WorkflowTaskEnded { run }, Some((_, leader))) => {
-                leader.queries.workflow_task_ended(&run);
+                leader.queries.recheck(&run);
             }
             (Effect::DueAt(at), Some((_, leader))) => leader.alarm.wake_if_earlier(at),
             (Effect::CallReady(destination), Some((_, leader))) => leader.calls.wake(destination),

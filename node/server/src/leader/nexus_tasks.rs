@@ -53,7 +53,9 @@ struct State {
 
 #[derive(Debug)]
 struct Entry {
-    namespace: NamespaceNumber,
+    queue: QueueKey,
+    /// Whether the caller is an operation of this cluster, whose call is ready in the state.
+    is_in_state: bool,
     /// `None` once a worker has the request.
     request: Option<Request>,
     bytes: usize,
@@ -103,10 +105,24 @@ impl NexusTasks {
         answer: Answer,
     ) -> Option<oneshot::Receiver<()>> {
         let mut state = self.state.lock();
-        state.tasks.get(id).filter(|it| it.namespace == namespace)?;
+        state
+            .tasks
+            .get(id)
+            .filter(|it| it.queue.namespace == namespace)?;
         let (receipt, confirmed) = oneshot::channel();
         state.remove(id)?.answer.send((answer, receipt)).ok()?;
         Some(confirmed)
+    }
+
+    /// Returns the tasks of a queue that wait for a worker, given its `ready` calls in the state.
+    pub(crate) fn waiting(&self, queue: &QueueKey, ready: usize) -> usize {
+        let state = self.state.lock();
+        let count = |is_in_state, waits| {
+            let own = state.tasks.values().filter(|it| it.queue == *queue);
+            own.filter(|it| it.is_in_state == is_in_state && it.request.is_some() == waits)
+                .count()
+        };
+        ready.saturating_sub(count(true, false)) + count(false, true)
     }
 
     pub(crate) fn count(&self) -> usize {
@@ -156,7 +172,8 @@ impl Offered {
     ) -> Result<Self, Unavailable> {
         let (answer, answered) = oneshot::channel();
         let entry = Entry {
-            namespace: queue.namespace,
+            queue: queue.clone(),
+            is_in_state: true,
             bytes: request.encoded_len(),
             request: Some(request),
             limit,
@@ -240,6 +257,9 @@ pub(crate) async fn dispatch(
         .as_leader(offer)
         .unwrap_or(Err(Unavailable::NotLeader));
     let mut waiting = Waiting(shard, offered.map_err(NoAnswer::Unavailable)?);
+    if let Some(entry) = waiting.1.state.lock().tasks.get_mut(&waiting.1.id) {
+        entry.is_in_state = false;
+    }
     let (answer, receipt) = waiting.1.answer().await?;
     receipt.send(()).ok();
     Ok(answer)
@@ -254,8 +274,10 @@ mod tests {
     fn offer(tasks: &NexusTasks, id: &str, bytes: usize) -> Result<Offered, Unavailable> {
         let (answer, answered) = oneshot::channel();
         let (namespace, now) = (NamespaceNumber(1), Instant::now());
+        let queue = QueueKey::new(namespace, steadfast_engine::id::TaskKind::Nexus, "q");
         let entry = Entry {
-            namespace,
+            queue: queue.clone(),
+            is_in_state: true,
             request: Some(Request::default()),
             bytes,
             limit: LIMIT,
@@ -265,7 +287,7 @@ mod tests {
         tasks.add(id, entry)?;
         Ok(Offered {
             state: tasks.state.clone(),
-            queue: QueueKey::new(namespace, steadfast_engine::id::TaskKind::Nexus, "q"),
+            queue,
             id: id.to_owned(),
             taken_by: now + LIMIT,
             answer: answered,

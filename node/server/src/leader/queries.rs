@@ -39,6 +39,8 @@ const WORKER_CHECK_INTERVAL: Duration = Duration::from_millis(100);
 /// The configuration key for the limit of buffered queries per run. The default is [`BUFFERED_MAX`].
 const BUFFERED_MAX_KEY: &str = "history.maxBufferedQueryCount";
 const BUFFERED_MAX: usize = 1;
+/// Why a run without a workflow task cannot answer.
+pub(crate) const CLOSED_EARLY: &str = "Workflow execution closed before WorkflowTaskStarted event";
 
 /// Why a query got no answer from a worker.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
@@ -78,7 +80,10 @@ pub(crate) async fn query(
     loop {
         let run = read_run(shard, pending.ticket.run())?;
         let has_state = run.last_completed_started_event_id > 0;
-        if run.close.is_none() && !has_state && run.workflow_task.is_none() {
+        if !has_state && run.workflow_task.is_none() {
+            if run.close.is_some() {
+                return Err(QueryError::NotReady(CLOSED_EARLY.to_owned()));
+            }
             // A worker can answer only after the first workflow task exists.
             if let Some(answer) = wait_for_answer(&mut pending, until, None).await? {
                 return Ok(answer);
@@ -143,8 +148,8 @@ impl Queries {
         self.0.namespace_of(id) == Some(namespace) && self.0.respond(id, answer)
     }
 
-    /// Makes the queries of a run check the run again after the end of a workflow task.
-    pub(crate) fn workflow_task_ended(&self, run: &RunRef) {
+    /// Makes the queries of a run check the run again after the end of a workflow task or of the run.
+    pub(crate) fn recheck(&self, run: &RunRef) {
         self.0.wake(run);
     }
 

@@ -4,7 +4,7 @@ use super::matching::FairnessSettings;
 use super::{Leader, claim};
 use crate::shard::{Core, Office};
 use std::time::Duration;
-use steadfast_engine::id::QueueKey;
+use steadfast_engine::id::{QueueKey, TaskKind};
 use steadfast_engine::priority::weight_per_mille;
 use steadfast_engine::read::{namespace, queue};
 use steadfast_engine::rules::Rule;
@@ -34,8 +34,13 @@ pub(super) fn limit_rate(core: &Core, leader: &Leader, queue: &QueueKey) {
                     .collect(),
                 ..FairnessSettings::default()
             };
+            // All Nexus tasks have the empty fairness key.
+            let weight = fairness.weights.get("").map(|it| f64::from(*it) / 1_000.0);
+            let of_key = fairness.key_rate.filter(|_| queue.kind == TaskKind::Nexus);
+            let of_key = of_key.map(|rate| rate * weight.unwrap_or(1.0));
             leader.matching.set_fairness(queue, fairness);
-            let per_second = rate(config.queue_rate_limit);
+            let limits = rate(config.queue_rate_limit).into_iter().chain(of_key);
+            let per_second = limits.reduce(f64::min);
             leader.matching.limit_rate(queue, per_second);
         }
         Err(fault) => tracing::error!(%fault, "the limit of a queue cannot be read"),

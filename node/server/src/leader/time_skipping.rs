@@ -16,6 +16,7 @@ use crate::shard::Shard;
 use parking_lot::Mutex;
 use std::sync::Arc;
 use std::time::Duration;
+use steadfast_engine::time::Span;
 use steadfast_engine::{Fault, Timestamp};
 use tokio::sync::{Notify, oneshot};
 use tokio::time::{Instant, sleep, timeout};
@@ -23,6 +24,12 @@ use work::{Queues, Work};
 
 /// The clock never jumps beyond 2200-01-01. Time stamps end in 2262.
 const HORIZON: Timestamp = Timestamp(7_258_118_400_000_000_000);
+/// A workflow without an execution time-out gets this one, as on Temporal's test server. So a test
+/// that forgets a signal fails, and does not hang.
+pub(crate) const EXECUTION_TIMEOUT: Span = Span::seconds(3_650 * 86_400);
+/// The clock jumps to that time-out only after this long without a change, because the test may still
+/// be about to send its signal.
+const FORGOTTEN_AFTER: Duration = Duration::from_secs(8);
 /// Limits the sleeps in progress.
 const SLEEPS_MAX: usize = 1_000;
 /// A sleep whose time has come waits this long at most for the work that is due.
@@ -164,7 +171,7 @@ impl TimeSkipping {
             if let Some(load) = look_twice(|| shard.load().ok().filter(|load| !load.busy)).await
                 && let Some(work) = work::find(shard, &mut queues).await?
                 && shard.load()? == load
-                && self.advance(&load, &work)
+                && self.advance(&load, &work, changed_at.elapsed())
             {
                 shard.time_moved();
                 changed_at = Instant::now();
@@ -178,7 +185,7 @@ impl TimeSkipping {
     }
 
     /// Ends the sleeps whose time has come, or else moves the clock. Returns whether it did either.
-    fn advance(&self, load: &LeaderLoad, work: &Work) -> bool {
+    fn advance(&self, load: &LeaderLoad, work: &Work, quiet: Duration) -> bool {
         let mut state = self.state.lock();
         state.end_sleeps(Timestamp::default());
         let is_awaited = load.standing > 0 || !state.sleeps.is_empty();
@@ -201,7 +208,12 @@ impl TimeSkipping {
             return false;
         }
         let ends = state.sleeps.iter().map(|sleep| sleep.until);
+        let is_forgotten = load.standing > 0 && quiet >= FORGOTTEN_AFTER;
         let next = ends.chain(work.next_due).min();
+        let next = match (next, work.next_default_timeout) {
+            (Some(next), Some(timeout)) => Some(next.min(timeout)),
+            (next, timeout) => next.or(timeout.filter(|_| is_forgotten)),
+        };
         let next = next.filter(|next| *next <= HORIZON);
         next.inspect(|next| self.clock.move_to(*next)).is_some()
     }

@@ -18,9 +18,9 @@ use tonic::Status;
 use tonic::body::Body;
 
 /// gRPC's frame header: a flag and a length.
-const FRAME_HEADER: usize = 5;
+pub(super) const FRAME_HEADER: usize = 5;
 /// The flag of a message says whether the message is compressed.
-const PLAIN: u8 = 0;
+pub(super) const PLAIN: u8 = 0;
 pub(super) const PACKED: u8 = 1;
 /// Limit of another node's answer in bytes. This server's pages are far smaller.
 const ANSWER_BYTES_MAX: usize = 128 * 1024 * 1024;

@@ -67,6 +67,11 @@ pub(super) fn unpacked_too_large() -> Status {
     ))
 }
 
+/// Returns whether a request was refused for its size, before or after decompression.
+pub(super) fn is_too_large(refusal: &Status) -> bool {
+    refusal.message().starts_with("grpc: received message")
+}
+
 /// Cuts text and details of a status so that they fit into a header.
 fn cut(status: &Status) -> Status {
     let words = status.message();

@@ -48,7 +48,8 @@ impl Matching {
             if !is_fair && !state.limits_keys(queue) {
                 return Ok(None);
             }
-            let new = || FairBacklog::new(state.settings(queue, is_fair));
+            let other = state.backlogs.get(queue).and_then(|it| it.values().next());
+            let new = || FairBacklog::new(state.settings(queue, is_fair)).beside(other);
             let backlog = backlog.unwrap_or_else(new);
             (backlog, state.backlogs_dropped)
         };

@@ -7,6 +7,7 @@
 
 use super::key_limits::KeyLimits;
 use super::rates::WINDOW;
+use parking_lot::Mutex;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
 use steadfast_engine::read::queue::{UnreadNumbers, WaitingTask, read_tasks};
@@ -46,7 +47,8 @@ pub(super) struct FairBacklog {
     is_read: bool,
     /// Whether the last choice gave up after [`STALE_MAX`] entries without a task.
     gave_up: bool,
-    limits: KeyLimits,
+    /// All lists of a queue share these, so that they hold for all versions together.
+    limits: Arc<Mutex<KeyLimits>>,
     /// Lanes whose key has reached its limit: when the key may go on, the priority and the key.
     held: BTreeSet<(Instant, i32, Arc<str>)>,
     held_at: Option<Instant>,
@@ -77,7 +79,7 @@ impl FairBacklog {
 
     pub(super) fn new(settings: FairnessSettings) -> Self {
         Self {
-            limits: KeyLimits::new(settings.key_rate),
+            limits: Arc::new(Mutex::new(KeyLimits::new(settings.key_rate))),
             settings,
             levels: BTreeMap::new(),
             tasks: 0,
@@ -87,6 +89,14 @@ impl FairBacklog {
             held: BTreeSet::new(),
             held_at: None,
         }
+    }
+
+    /// Shares the limits of another list of the same queue.
+    pub(super) fn beside(mut self, other: Option<&Self>) -> Self {
+        if let Some(other) = other {
+            self.limits = other.limits.clone();
+        }
+        self
     }
 
     /// Reads up to `limit` more tasks of the queue.
@@ -135,7 +145,7 @@ impl FairBacklog {
 
     /// Returns whether nothing is lost when this value is dropped.
     pub(super) fn is_idle(&mut self) -> bool {
-        self.is_empty() && self.limits.are_unused()
+        self.is_empty() && self.limits.lock().are_unused()
     }
 
     /// Returns whether a new task may go to a waiting poll directly.
@@ -170,7 +180,7 @@ impl FairBacklog {
                 return Ok(None);
             };
             if is_waiting(number)? {
-                self.limits.count(&key);
+                self.limits.lock().count(&key);
                 return Ok(Some(number));
             }
         }
@@ -184,7 +194,7 @@ impl FairBacklog {
             while let Some((_, _, key)) = level.order.first() {
                 let weight = level.lanes.get(key).map_or(WEIGHT, Lane::weight);
                 let weight = f64::from(weight) / f64::from(WEIGHT);
-                let Some(at) = self.limits.closed_until(key, weight) else {
+                let Some(at) = self.limits.lock().closed_until(key, weight) else {
                     return Some((*priority_key, Arc::clone(key)));
                 };
                 self.held_at = Some(Instant::now());

@@ -1,6 +1,7 @@
 //! Finds the tasks that hold the clock. The workers of other SDKs run in other processes, so only the
 //! state can tell: each running task has a time-out among the due items.
 
+use super::EXECUTION_TIMEOUT;
 use crate::shard::{Shard, View};
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -25,8 +26,10 @@ const CALLS_MAX: usize = 100;
 pub(super) struct Work {
     /// When each running activity began, in order.
     pub(super) activities: Vec<Timestamp>,
-    /// When the next item is due, except for the deletion of old runs.
+    /// When the next item is due, except for the deletion of old runs and for default time-outs.
     pub(super) next_due: Option<Timestamp>,
+    /// When the next workflow reaches [`EXECUTION_TIMEOUT`].
+    pub(super) next_default_timeout: Option<Timestamp>,
 }
 
 /// When the work that waits was first seen.
@@ -91,7 +94,10 @@ pub(super) async fn find(shard: &Shard, queues: &mut Queues) -> Result<Option<Wo
             if work.next_due.is_none()
                 && !matches!(due.kind, DueKind::Retention | DueKind::Drainage(_))
             {
-                work.next_due = due_time(key);
+                match is_default_timeout(&view, due)? {
+                    true => work.next_default_timeout = work.next_default_timeout.or(due_time(key)),
+                    false => work.next_due = due_time(key),
+                }
             }
         }
         let Some((last, _)) = page.get(PAGE - 1) else {
@@ -101,6 +107,18 @@ pub(super) async fn find(shard: &Shard, queues: &mut Queues) -> Result<Option<Wo
         from = prefix_end(last);
         yield_now().await;
     }
+}
+
+fn is_default_timeout(view: &View, due: &Due) -> Result<bool, Fault> {
+    if !matches!(due.kind, DueKind::ExecutionTimeout | DueKind::RunTimeout) {
+        return Ok(false);
+    }
+    let run = steadfast_engine::read::run(view, &due.run)?;
+    Ok(run.is_some_and(|run| {
+        let times = &run.times;
+        let is_own = due.kind == DueKind::RunTimeout && times.run_timeout != EXECUTION_TIMEOUT;
+        times.execution_timeout == EXECUTION_TIMEOUT && !is_own
+    }))
 }
 
 /// Returns whether the item is the time-out of a workflow task that a worker still has.

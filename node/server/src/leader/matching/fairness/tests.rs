@@ -132,3 +132,14 @@ async fn a_full_backlog_reads_on_when_a_task_has_left() {
     assert_eq!(take(&mut backlog, 1), [0]);
     assert!(backlog.has_more());
 }
+
+#[tokio::test(start_paused = true)]
+async fn the_lists_of_two_versions_share_the_limit_of_a_key() {
+    let mut old = backlog(false, Some(2.0));
+    let mut new = backlog(false, Some(2.0)).beside(Some(&old));
+    add(&mut old, 3, "a", 0..10);
+    add(&mut new, 3, "a", 10..20);
+    assert_eq!([take(&mut old, 1), take(&mut new, 9)], [[0], [10]]);
+    advance(Duration::from_millis(501)).await;
+    assert_eq!(take(&mut old, 9).len() + take(&mut new, 9).len(), 1);
+}

@@ -81,6 +81,8 @@ pub struct Execution<'set, 'tables> {
     dispatch: bool,
     task_ended: bool,
     buffered_here: bool,
+    /// `None` until a command looks into the buffer.
+    buffer_index: Option<buffer::BufferIndex>,
     closed_here: bool,
     /// Only updates and speculative tasks changed. Then a speculative task stays speculative, and
     /// without a new event no state transition is counted.
@@ -123,6 +125,7 @@ impl<'set, 'tables> Execution<'set, 'tables> {
             dispatch,
             task_ended,
             buffered_here,
+            buffer_index: None,
             closed_here,
             leaves_no_trace,
             leaves_children,

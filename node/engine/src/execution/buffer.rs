@@ -2,7 +2,10 @@
 //! task ends, in the order of arrival. Events that close an activity, a child or an operation come
 //! last.
 
-use super::nexus::ended_operation;
+mod index;
+
+pub(super) use index::BufferIndex;
+
 use super::{Execution, child};
 use crate::causes;
 use crate::command::timer;
@@ -13,7 +16,7 @@ use crate::tables::{BufferedEvent, Key, Record, keys};
 use crate::time::Timestamp;
 use crate::transition::TIMER_FIRED;
 use prost::Message;
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use steadfast_planted::{Bug, planted};
 use steadfast_proto::temporal::enums::v1::EventType;
 use steadfast_proto::temporal::history::v1::HistoryEvent;
@@ -29,6 +32,9 @@ impl Execution<'_, '_> {
         self.make_speculative_ordinary();
         let event = event.into_event(0, at);
         let key = keys::buffered_key(&self.run.run, self.run.next_buffered);
+        if let Some(index) = &mut self.buffer_index {
+            index.add(&key, &event);
+        }
         self.run.next_buffered += 1;
         self.run.buffered_count += 1;
         let event = bytes::Bytes::from(event.encode_to_vec());
@@ -59,6 +65,7 @@ impl Execution<'_, '_> {
         }
         self.run.buffered_count = 0;
         self.run.buffered_bytes = 0;
+        self.buffer_index = None;
         self.run.next_event_id += i64::from(planted(Bug::EventIdSkippedAfterBuffer));
         Ok(())
     }
@@ -73,51 +80,9 @@ impl Execution<'_, '_> {
             }
             self.run.buffered_count = 0;
             self.run.buffered_bytes = 0;
+            self.buffer_index = None;
         }
         Ok(())
-    }
-
-    /// Removes the buffered TimerFired event of a timer. Returns its started event id, if any.
-    pub fn take_buffered_timer_fired(&mut self, timer_id: &str) -> Result<Option<i64>, Fault> {
-        if self.run.buffered_count == 0 {
-            return Ok(None);
-        }
-        for (key, event) in self.buffered()? {
-            if let Some(Attributes::TimerFiredEventAttributes(fired)) = &event.attributes
-                && fired.timer_id == timer_id
-            {
-                self.set.delete(key);
-                self.run.buffered_count -= 1;
-                self.run.buffered_bytes -= event.encoded_len() as u64;
-                return Ok(Some(fired.started_event_id));
-            }
-        }
-        Ok(None)
-    }
-
-    /// Whether an event that closes this activity waits in the buffer.
-    pub(crate) fn has_buffered_activity_end(&self, scheduled_event_id: i64) -> Result<bool, Fault> {
-        if self.run.buffered_count == 0 {
-            return Ok(false);
-        }
-        let ends = |event: &HistoryEvent| match event.attributes.as_ref() {
-            Some(Attributes::ActivityTaskCompletedEventAttributes(end)) => end.scheduled_event_id,
-            Some(Attributes::ActivityTaskFailedEventAttributes(end)) => end.scheduled_event_id,
-            Some(Attributes::ActivityTaskTimedOutEventAttributes(end)) => end.scheduled_event_id,
-            Some(Attributes::ActivityTaskCanceledEventAttributes(end)) => end.scheduled_event_id,
-            Some(_) | None => 0,
-        };
-        Ok(self
-            .buffered()?
-            .iter()
-            .any(|(_, event)| ends(event) == scheduled_event_id))
-    }
-
-    /// Returns the scheduled event ids of the Nexus operations whose end waits in the buffer.
-    pub(crate) fn buffered_operation_ends(&self) -> Result<BTreeSet<i64>, Fault> {
-        let events = self.buffered()?.into_iter();
-        let ends = events.filter_map(|(_, event)| ended_operation(&event.attributes?));
-        Ok(ends.collect())
     }
 
     fn buffered(&self) -> Result<Vec<(Key, HistoryEvent)>, Fault> {

@@ -25,6 +25,14 @@ use crate::tables::{RoutingTarget, Run, WriteSet};
 use steadfast_planted::{Bug, planted};
 use steadfast_proto::temporal::enums::v1::ContinueAsNewVersioningBehavior;
 
+/// Autoscalers trust these search attributes, so only the server sets them.
+pub const VERSION_ATTRIBUTES: [&str; 4] = [
+    "TemporalUsedWorkerDeploymentVersions",
+    "TemporalWorkerDeployment",
+    "TemporalWorkerDeploymentVersion",
+    "TemporalWorkflowVersioningBehavior",
+];
+
 /// How a task finds its version under any routing of its queue.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Route {

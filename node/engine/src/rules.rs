@@ -185,7 +185,7 @@ rules! {
     OwnPinOfChild 4
         "A child with its own pinned override inherits no version.";
     NoNullsInNewRuns 4
-        "A new run has no null values and no empty lists in its memo, and no empty set of search attributes.";
+        "A new run or a schedule has no null values and no empty lists in its memo. A new run has no empty set of search attributes.";
     ExternalPayloads 4
         "A run counts the payloads that its workers keep in external storage.";
     OperatedStandaloneActivities 4
@@ -194,8 +194,8 @@ rules! {
         "The workflow task that moves a run to another version does not count as waiting time of its activities.";
     OptionsMovePausedRetry 4
         "New options change the scheduled time of a workflow's activity that is paused in its back-off.";
-    NoRunsOnReservedQueues 4
-        "A child or continue-as-new cannot name a task queue that begins with `/_sys/`, which no worker can poll.";
+    ReservedNamesInCommands 4
+        "A child or continue-as-new cannot name a task queue that begins with `/_sys/`, which no worker can poll. No command changes the search attributes of deployments.";
 }
 
 impl Meta {

@@ -3,12 +3,15 @@
 use crate::proto::Proto;
 use crate::read::visibility::{PREDEFINED_ATTRIBUTES, SYSTEM_ATTRIBUTES, parse_time};
 use crate::reply::Refusal;
+use crate::routing::VERSION_ATTRIBUTES;
 use crate::rules::Rule;
 use crate::tables::{Meta, Namespace, WriteSet};
 use serde_json::Value;
 use std::collections::BTreeMap;
 use steadfast_proto::temporal::common::v1::{Payload, SearchAttributes};
 use steadfast_proto::temporal::enums::v1::IndexedValueType;
+
+const CANNOT_BE_SET: &str = "attribute can't be set in SearchAttributes";
 
 /// Limits the search attributes of one request.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -131,6 +134,7 @@ pub(crate) fn normalise_passed_on(
     own: &BTreeMap<String, Proto<Payload>>,
     fields: &BTreeMap<String, Payload>,
 ) -> Result<BTreeMap<String, Payload>, SearchAttributeError> {
+    check_version_attributes(set, own, fields)?;
     let mut fields = fields.clone();
     for (name, payload) in &mut fields {
         let is_own = own.get(name).is_some_and(|own| own.data == payload.data);
@@ -139,6 +143,32 @@ pub(crate) fn normalise_passed_on(
         }
     }
     normalise_for_new_run(set, namespace, &fields)
+}
+
+/// Refuses a command that changes one of the [`VERSION_ATTRIBUTES`]. It may repeat the value of its run,
+/// because SDKs pass all search attributes on.
+pub(crate) fn check_version_attributes(
+    set: &WriteSet<'_>,
+    own: &BTreeMap<String, Proto<Payload>>,
+    fields: &BTreeMap<String, Payload>,
+) -> Result<(), SearchAttributeError> {
+    let is_changed = |name: &&str| match (fields.get(*name), own.get(*name)) {
+        (Some(given), Some(own)) => given.data != own.data,
+        (Some(given), None) => !removes_attribute(given),
+        (None, _) => false,
+    };
+    match VERSION_ATTRIBUTES.into_iter().find(is_changed) {
+        Some(name) if set.follows(Rule::ReservedNamesInCommands) => Err(
+            SearchAttributeError::Invalid(format!("{name} {CANNOT_BE_SET}")),
+        ),
+        Some(_) | None => Ok(()),
+    }
+}
+
+/// Returns whether Temporal adds the command to this text of an error.
+pub(crate) fn names_command(set: &WriteSet<'_>, text: &str) -> bool {
+    text.starts_with("invalid value")
+        || text.ends_with(CANNOT_BE_SET) && set.follows(Rule::ReservedNamesInCommands)
 }
 
 /// Applies [`wrap_plain_string`] to the attributes of a start that was accepted earlier.
@@ -183,7 +213,7 @@ fn type_of(namespace: &Namespace, name: &str) -> Result<IndexedValueType, String
         return Ok(IndexedValueType::try_from(*value_type).unwrap_or(IndexedValueType::Keyword));
     }
     if SYSTEM_ATTRIBUTES.iter().any(|(known, _)| *known == name) {
-        return Err(format!("{name} attribute can't be set in SearchAttributes"));
+        return Err(format!("{name} {CANNOT_BE_SET}"));
     }
     let predefined = PREDEFINED_ATTRIBUTES
         .iter()
@@ -445,5 +475,22 @@ mod tests {
                     .is_empty()
             );
         }
+    }
+
+    #[test]
+    fn a_command_can_only_repeat_the_version_of_its_run() {
+        const NAME: &str = "TemporalWorkerDeployment";
+        let own = one(NAME, "\"a\"")
+            .into_iter()
+            .map(|(name, it)| (name, Proto(it)))
+            .collect();
+        let none = BTreeMap::new();
+        let passes = |version, own, json| {
+            normalise_passed_on(&set(version), &namespace(), own, &one(NAME, json)).is_ok()
+        };
+        assert!(passes(4, &own, "\"a\"") && passes(4, &none, "null") && passes(3, &own, "\"b\""));
+        assert!(
+            !passes(4, &own, "\"b\"") && !passes(4, &own, "null") && !passes(4, &none, "\"a\"")
+        );
     }
 }

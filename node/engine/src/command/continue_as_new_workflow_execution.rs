@@ -185,7 +185,7 @@ fn check(
         );
         return Err(CommandError::bad(cause, text));
     }
-    if execution.set.follows(Rule::NoRunsOnReservedQueues) {
+    if execution.set.follows(Rule::ReservedNamesInCommands) {
         let text = "error validating ContinueAsNewWorkflowExecutionCommand TaskQueue";
         check_not_reserved(&queue_name)
             .map_err(|why| CommandError::bad(cause, format!("{text}: {why}. {context}")))?;
@@ -243,7 +243,7 @@ fn typed_search_attributes(
     ) {
         Ok(indexed_fields) => Ok(Some(SearchAttributes { indexed_fields })),
         Err(SearchAttributeError::TooLarge(text)) => Err(CommandError::too_large(cause, text)),
-        Err(SearchAttributeError::Invalid(text)) if text.starts_with("invalid value") => {
+        Err(SearchAttributeError::Invalid(text)) if search_attribute::names_command(set, &text) => {
             let type_name = attributes.workflow_type.clone().unwrap_or_default().name;
             let queue_name = attributes.task_queue.clone().unwrap_or_default().name;
             Err(CommandError::bad(

@@ -214,7 +214,7 @@ fn check(
         return Err(bad(format!("{text}: taskQueue length exceeds limit")));
     }
     if let Some(queue) = &attributes.task_queue
-        && execution.set.follows(Rule::NoRunsOnReservedQueues)
+        && execution.set.follows(Rule::ReservedNamesInCommands)
     {
         let text = "invalid TaskQueue on StartChildWorkflowExecutionCommand";
         let shown = format!(
@@ -298,7 +298,7 @@ fn typed_search_attributes(
     match search_attribute::normalise_passed_on(set, namespace, own, &given.indexed_fields) {
         Ok(indexed_fields) => Ok(Some(SearchAttributes { indexed_fields })),
         Err(SearchAttributeError::TooLarge(text)) => Err(CommandError::too_large(cause, text)),
-        Err(SearchAttributeError::Invalid(text)) if text.starts_with("invalid value") => {
+        Err(SearchAttributeError::Invalid(text)) if search_attribute::names_command(set, &text) => {
             let context = describe_child(namespace, attributes);
             let text =
                 format!("invalid SearchAttributes on StartChildWorkflowCommand: {text}. {context}");

@@ -28,7 +28,9 @@ pub(super) fn apply(
         return Err(CommandError::bad(cause, text));
     }
     let (set, namespace) = (&*execution.set, completion.namespace);
-    let typed = match search_attribute::normalise(set, namespace, &given.indexed_fields) {
+    let (own, fields) = (&execution.run.search_attributes, &given.indexed_fields);
+    let checked = search_attribute::check_version_attributes(set, own, fields);
+    let typed = match checked.and_then(|()| search_attribute::normalise(set, namespace, fields)) {
         Ok(typed) => typed,
         Err(SearchAttributeError::Invalid(text)) => return Err(CommandError::bad(cause, text)),
         Err(SearchAttributeError::TooLarge(text)) => {

@@ -5,9 +5,10 @@ use super::new_run::check_memo;
 use super::target;
 use crate::execution::{namespace_of, new_run_id};
 use crate::id::{ExecutionKind, QueueKey, RunRef};
-use crate::proto::Proto;
+use crate::proto::{Proto, is_no_value};
 use crate::read::schedule::newest_schedule;
 use crate::reply::{Fault, Refusal, Reply, Stop};
+use crate::rules::Rule;
 use crate::schedule::{Definition, OpenSchedule};
 use crate::search_attribute;
 use crate::tables::{Schedule, Tables, WriteSet};
@@ -54,7 +55,7 @@ impl Handler for CreateSchedule<'_> {
             spec: Proto::default(),
             action: None,
             policies: Proto::default(),
-            memo: stored_memo(request.memo.as_ref()),
+            memo: stored_memo(set, request.memo.as_ref()),
             search_attributes,
             request_ids: Vec::new(),
             quarantined: String::new(),
@@ -96,9 +97,14 @@ fn already_registered(schedule_id: &str) -> Refusal {
 }
 
 /// Returns a memo as schedules store it.
-pub(super) fn stored_memo(memo: Option<&Memo>) -> BTreeMap<String, Proto<Payload>> {
+pub(super) fn stored_memo(
+    set: &WriteSet<'_>,
+    memo: Option<&Memo>,
+) -> BTreeMap<String, Proto<Payload>> {
+    let keeps_nulls = !set.follows(Rule::NoNullsInNewRuns);
     let fields = memo.into_iter().flat_map(|memo| &memo.fields);
     fields
+        .filter(|(_, payload)| keeps_nulls || !is_no_value(payload))
         .map(|(name, payload)| (name.clone(), Proto::detached(payload)))
         .collect()
 }

@@ -36,7 +36,7 @@ impl Handler for UpdateSchedule<'_> {
         let stored = &mut schedule.schedule;
         stored.updated_at = Some(schedule.set.now);
         if request.memo.is_some() {
-            stored.memo = stored_memo(request.memo.as_ref());
+            stored.memo = stored_memo(schedule.set, request.memo.as_ref());
         }
         if let Some(given) = &request.search_attributes {
             let custom = &namespace.search_attributes;

@@ -117,7 +117,8 @@ pub fn list_info(run: &ActivityRun, activity: &Activity) -> ActivityExecutionLis
         search_attributes: Some(search_attributes(run)),
         task_queue: scheduled.task_queue.clone().unwrap_or_default().name,
         state_transition_count: run.closed_at.map_or(0, |_| run.state_transitions),
-        state_size_bytes: run.closed_at.map_or(0, |_| state_size(run, activity)),
+        // Temporal has a size only in the description.
+        state_size_bytes: 0,
         execution_duration: execution_duration(run).map(Span::to_proto),
         execution_time: Some(run.execution_at.to_proto()),
     }

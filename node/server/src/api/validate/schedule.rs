@@ -144,6 +144,7 @@ fn start_request(action: &NewWorkflowExecutionInfo) -> wire::StartWorkflowExecut
         workflow_task_timeout: action.workflow_task_timeout,
         retry_policy: action.retry_policy.clone(),
         memo: action.memo.clone(),
+        search_attributes: action.search_attributes.clone(),
         versioning_override: action.versioning_override.clone(),
         priority: action.priority.clone(),
         ..wire::StartWorkflowExecutionRequest::default()
@@ -229,6 +230,12 @@ mod tests {
             text(|action| action.cron_schedule = "nope".to_owned()),
             "Scheduled workflow must not contain CronSchedule"
         );
+        let version = ("TemporalWorkerDeployment".to_owned(), Default::default());
+        let refused = text(|action| {
+            let attributes = action.search_attributes.get_or_insert_default();
+            attributes.indexed_fields.extend([version]);
+        });
+        assert!(refused.ends_with("can't be set in SearchAttributes"));
         assert_eq!(
             text(|action| action.workflow_id_reuse_policy = 3),
             "Scheduled workflow must not contain WorkflowIDReusePolicy"

@@ -6,6 +6,7 @@ use super::retry_policy::retry_policy;
 use super::{blob, duration, id_length, task_queue};
 use crate::api::status::invalid;
 use prost::Message;
+use steadfast_engine::routing::VERSION_ATTRIBUTES;
 use steadfast_engine::routing::VersionOverride;
 use steadfast_engine::tables::Limits;
 use steadfast_proto::temporal::common::v1 as common;
@@ -17,14 +18,6 @@ use tonic::Status;
 
 /// `matching.maxFairnessKeyLength`, bytes.
 const FAIRNESS_KEY_BYTES_MAX: usize = 64;
-
-/// Autoscalers trust these search attributes, so only the server sets them.
-const VERSION_ATTRIBUTES: [&str; 4] = [
-    "TemporalUsedWorkerDeploymentVersions",
-    "TemporalWorkerDeployment",
-    "TemporalWorkerDeploymentVersion",
-    "TemporalWorkflowVersioningBehavior",
-];
 
 /// The fields that both requests share.
 struct Start<'request> {

@@ -8,6 +8,7 @@ import play_activity
 import play_client
 import play_deployment
 import play_nexus
+import play_reads
 import play_schedule
 import play_worker
 from compare import Difference, Pair
@@ -28,6 +29,7 @@ PLAYERS: dict[str, Callable[[Side, Step, str], Answer]] = {
     **play_schedule.STEPS,
     **play_deployment.STEPS,
     **play_nexus.STEPS,
+    **play_reads.STEPS,
 }
 # These steps and commands change only the workflow that they name, and have done so when they return.
 LOCAL = (
@@ -54,6 +56,9 @@ LOCAL = (
     "answer",
     "reject",
     "nexus_poll",
+    "first_page",
+    "other_pages",
+    "close_event",
 )
 # These steps change records, as does any step that sets an override.
 ON_RECORDS = ("dep_", "join", "endpoint_")

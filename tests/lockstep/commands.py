@@ -45,7 +45,7 @@ def command(side: Side, workflow: str, step: Step, label: str) -> Fields:
     def make(kind: str, **fields: object) -> Fields:
         return {
             "command_type": "COMMAND_TYPE_" + kind.upper(),
-            kind + "_command_attributes": fields,
+            kind + "_command_attributes": options.twisted(step, **fields),
             "user_metadata": dict(summary=payload(label))
             if step.op in ("activity", "timer", "child", "nexus")
             else None,

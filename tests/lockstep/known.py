@@ -7,6 +7,7 @@ import known_deployments
 import known_false_alarms
 import known_newer
 import known_nexus
+import known_rare
 import known_resets
 import known_schedules
 import known_workflows
@@ -17,6 +18,7 @@ LISTED = [
     *known_activities.listed,
     *known_deployments.listed,
     *known_nexus.listed,
+    *known_rare.listed,
     *known_resets.listed,
     *known_schedules.listed,
     *known_workflows.listed,

@@ -21,7 +21,11 @@ def our_activity(scene: Scene, found: Difference) -> Message:
 
 
 listed("Pending activities", rf"({PENDING}|act_options)\S*\.non_retryable_error_types = - / Final")
-listed("Search attributes of a standalone activity", r"(closed )?activity\.\S+\[LockstepKey\] = (\S+) / Keyword\2")
+listed(
+    "Search attributes of a standalone activity",
+    r"((?:closed )?activity|solo_watch)\.\S+\.indexed_fields\[\w+\] = (\S+) / Keyword\2",
+)
+listed("Search attributes of a standalone activity", r"(closed )?activity\.\S+\[LockstepKey\] = (null|\[\]|) / -")
 
 
 @listed("Pending activities", rf"{PENDING}\.last_attempt_complete_time = - / now\+0.0h")

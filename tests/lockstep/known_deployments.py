@@ -201,6 +201,12 @@ def leaves_sticky_queue(scene: Scene, found: Difference) -> bool:
     return run.has_task and "sticky" in run.task_queue() and has_moved and task_went_to_target(scene, found)
 
 
+@listed("Task on a sticky queue when the routing changes", r"join: no answer / OK = .*", ends=True)
+def leaves_sticky_queue_for_new_poller(scene: Scene, found: Difference) -> bool:
+    """The routing of a queue also changes when the current or ramping version polls it for the first time."""
+    return not scene.step["id"] and scene.step["v"] == target(scene, found.name) and leaves_sticky_queue(scene, found)
+
+
 @listed("Reset point with a pending child", r"(closed )?\S+auto_reset_points\.points\.resettable = - / True")
 def has_child(scene: Scene, _found: Difference) -> bool:
     return bool(scene.commands("child"))

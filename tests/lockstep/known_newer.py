@@ -9,7 +9,7 @@ from server import Message
 from views import attributes
 
 newer = Rules(Sort.NEWER)
-STANDALONE = "((closed )?activity|solo_result)"
+STANDALONE = "((closed )?activity|solo_result|solo_watch)"
 TARGET_CHANGED = r"WORKFLOW_TASK_STARTED\.target_worker_deployment_version_changed"
 
 
@@ -18,7 +18,8 @@ def taken_in_run(scene: Scene, found: Difference, op: str) -> tuple[Message, lis
     number = scene.caller(found)["run"] if found.kind.startswith("solo") else found.subject.partition("#")[2]
     run_id = scene.left.run_id(found.name, number) or scene.left.run_id(found.name, "0")
     described = scene.left.activities[found.name][run_id].described
-    return described, [label for label in scene.taken(op) if number_of(label) > number_of(label_in(described.input))]
+    start = label_in(described.input) or described.info.user_metadata.summary.data.decode().strip('"')
+    return described, [label for label in scene.taken(op) if number_of(label) > number_of(start)]
 
 
 newer(
@@ -59,6 +60,11 @@ def names_first_run(scene: Scene, found: Difference) -> bool:
 @newer("the event of a signal has its request id", r"WORKFLOW_EXECUTION_SIGNALED\.request_id = - / .*")
 def has_request_id(scene: Scene, found: Difference) -> bool:
     signals = [attributes(event) for event in scene.ours(found).events if event.event_id == found.event_id]
+    if any(not one.input.payloads for one in signals):
+        labels = scene.taken("signal", "signal_start")
+        return found.right in ["<uuid>"] * bool(scene.commands("signal_other")) + labels or any(
+            found.right == scene.steps[number_of(label) - 1]["request"] for label in labels
+        )
     return any(
         found.right == ("<uuid>" if label_in(one.input) in scene.taken("complete") else scene.request_id(one.input))
         for one in signals
@@ -177,3 +183,14 @@ def has_earlier_failure(scene: Scene, found: Difference) -> bool:
 )
 def repeats_request(scene: Scene, _found: Difference) -> bool:
     return scene.repeats("request")
+
+
+newer(
+    "an activity without a time-out gets another text",
+    r"WORKFLOW_TASK_FAILED\.failure\.message = \w+: a valid StartToClose or .*\. (ActivityId=.*)"
+    r" / BadScheduleActivityAttributes: a valid StartToCloseTimeout or ScheduleToCloseTimeout must be set .*\. \1",
+)
+newer(
+    "null and an empty list are no values of a search attribute, in any encoding and in any kind of start",
+    r"(WORKFLOW_EXECUTION_STARTED|(closed )?run)\.\S*search_attributes\.\S+\[LockstepKey\] = Keyword(null|\[\]|) / -",
+)

@@ -7,10 +7,24 @@ from side import Side
 from steps import Step
 
 LONG, SHORT = timedelta(hours=1), timedelta(milliseconds=1)
+# The encodings and the data of payloads that have no value.
+NO_VALUES = dict(null=(b"binary/null", ""), jsonnull=(b"json/plain", "null"), nolist=(b"json/plain", "[]"))
+RESERVED_QUEUES = dict(system="temporal-sys-per-ns-tq", partition="/_sys/q/1")
+FAILURE_KINDS: dict[str, Fields] = dict(
+    bare={},
+    server=dict(server_failure_info={}),
+    server_final=dict(server_failure_info=dict(non_retryable=True)),
+    canceled=dict(canceled_failure_info={}),
+    terminated=dict(terminated_failure_info={}),
+    **{
+        name.lower(): dict(timeout_failure_info=dict(timeout_type="TIMEOUT_TYPE_" + name))
+        for name in ("START_TO_CLOSE", "HEARTBEAT", "SCHEDULE_TO_START", "SCHEDULE_TO_CLOSE")
+    },
+)
 
 
 def payload(text: str) -> Fields:
-    encoding, data = (b"binary/null", "") if text == "null" else (b"json/plain", f'"{text}"')
+    encoding, data = NO_VALUES.get(text, (b"json/plain", f'"{text}"'))
     return dict(metadata={"encoding": encoding}, data=data.encode())
 
 
@@ -23,11 +37,22 @@ def enum(prefix: str, name: str) -> str | None:
 
 
 def memo(text: str) -> Fields | None:
-    return dict(fields={"m": payload(text)}) if text else None
+    """`1,null` has two keys."""
+    return dict(fields={"m" * at: payload(one) for at, one in enumerate(text.split(","), 1)}) if text else None
 
 
 def search_attributes(text: str) -> Fields | None:
     return dict(indexed_fields={ATTRIBUTE: payload(text)}) if text else None
+
+
+def twisted(step: Step, **fields: object) -> Fields:
+    """`blank` leaves a field out, and `hollow` sends it without content. `queue` and `key` use reserved names."""
+    changes: Fields = {step["blank"]: None, step["hollow"]: {}}
+    if step["queue"]:
+        changes["task_queue"] = dict(name=RESERVED_QUEUES[step["queue"]])
+    if step["key"]:
+        changes["search_attributes"] = dict(indexed_fields={step["key"]: payload("1")})
+    return {name: changes.get(name, value) for name, value in fields.items()}
 
 
 def priority(step: Step) -> Fields | None:
@@ -61,6 +86,8 @@ def override(side: Side, step: Step) -> Fields | None:
 
 
 def failure(step: Step, label: str) -> Fields:
+    if step["kind"]:
+        return dict(FAILURE_KINDS[step["kind"]], message=label)
     info = dict(
         type="Final" if step["final"] == "type" else "Other",
         non_retryable=step["final"] == "flag",

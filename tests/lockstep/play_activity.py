@@ -1,6 +1,6 @@
 """The calls about activities. A step with an `id` means an activity of a workflow, any other a standalone one."""
 
-from options import LONG, SHORT, activity_options, enum, failure, payload, payloads, search_attributes
+from options import LONG, SHORT, activity_options, enum, failure, payload, payloads, search_attributes, twisted
 from polls import take_task
 from server import Answer, Fields
 from side import Side, Waiting
@@ -42,7 +42,7 @@ def respond(side: Side, step: Step, label: str) -> Answer:
         "act_beat": ("RecordActivityTaskHeartbeat", dict(details=data)),
         "act_fail": ("RespondActivityTaskFailed", dict(failure=failure(step, label), last_heartbeat_details=beat)),
     }
-    method, fields = calls[step.op]
+    method, fields = calls[step.op][0], twisted(step, **calls[step.op][1])
     if by_id:
         return side.call(method + "ById", **target(side, step), **fields)
     return side.call(method, task_token=token, **fields)
@@ -55,6 +55,8 @@ def new_options(step: Step) -> Fields:
         "": ("start_to_close_timeout", dict(start_to_close_timeout=LONG / 2)),
         "beat": ("heartbeat_timeout", dict(heartbeat_timeout=2 * LONG)),
         "attempts": ("retry_policy.maximum_attempts", dict(retry_policy=dict(maximum_attempts=2))),
+        "policy": ("retry_policy", dict(retry_policy=dict(initial_interval=3 * LONG, backoff_coefficient=1))),
+        "close": ("schedule_to_close_timeout", dict(schedule_to_close_timeout=5 * LONG)),
         "interval": ("retry_policy.initial_interval", dict(retry_policy=dict(initial_interval=SHORT))),
     }
     path, options = changes[step["set"]]
@@ -80,8 +82,8 @@ def operate(side: Side, step: Step, label: str) -> Answer:
 
 def start(side: Side, step: Step, label: str) -> Answer:
     side.activities.setdefault(step.name, {})
-    return side.call(
-        "StartActivityExecution",
+    fields = twisted(
+        step,
         **activity_options(side, step.name, step, label),
         activity_id=side.prefix + step.name,
         request_id=step["request"] or label,
@@ -90,11 +92,12 @@ def start(side: Side, step: Step, label: str) -> Answer:
         id_reuse_policy=enum("ACTIVITY_ID_REUSE_POLICY", step["reuse"]),
         id_conflict_policy=enum("ACTIVITY_ID_CONFLICT_POLICY", step["conflict"]),
     )
+    return side.call("StartActivityExecution", **fields)
 
 
 def stop(side: Side, step: Step, label: str) -> Answer:
     method = "RequestCancelActivityExecution" if step.op == "solo_cancel" else "TerminateActivityExecution"
-    return side.call(method, **target(side, step), reason=label, request_id=step["request"] or label)
+    return side.call(method, **target(side, step), **twisted(step, reason=label, request_id=step["request"] or label))
 
 
 def result(side: Side, step: Step, label: str) -> None:

@@ -2,7 +2,7 @@
 
 import time
 
-from options import LONG, enum, override, payload, payloads, start_options
+from options import LONG, enum, override, payload, payloads, start_options, twisted
 from server import CALL_LIMIT_S, Answer, Fields, Refusal
 from side import Side, Waiting
 from steps import Step
@@ -10,8 +10,9 @@ from views import kind_of
 
 
 def start_fields(side: Side, step: Step, label: str) -> Fields:
-    return dict(
-        start_options(side, step, label),
+    return twisted(
+        step,
+        **start_options(side, step, label),
         request_id=step["request"] or label,
         identity="tester",
         workflow_start_delay=LONG if step["wait"] == "delay" else None,
@@ -36,28 +37,23 @@ def start(side: Side, step: Step, label: str) -> Answer:
 
 
 def signal_start(side: Side, step: Step, label: str) -> Answer:
-    fields = start_fields(side, step, label)
-    return side.call("SignalWithStartWorkflowExecution", **fields, signal_name="s", signal_input=payloads(label))
+    fields, signal = start_fields(side, step, label), twisted(step, signal_name="s", signal_input=payloads(label))
+    return side.call("SignalWithStartWorkflowExecution", **fields, **signal)
 
 
 def signal(side: Side, step: Step, label: str) -> Answer:
-    return side.call(
-        "SignalWorkflowExecution",
-        workflow_execution=side.target(step),
-        signal_name="s",
-        input=payloads(label),
-        request_id=step["request"] or label,
-    )
+    fields = twisted(step, signal_name=step["as"] or "s", input=payloads(label), request_id=step["request"] or label)
+    return side.call("SignalWorkflowExecution", workflow_execution=side.target(step), **fields)
 
 
 def cancel(side: Side, step: Step, label: str) -> Answer:
-    return side.call(
-        "RequestCancelWorkflowExecution", **chain(side, step), reason=label, request_id=step["request"] or label
-    )
+    fields = twisted(step, reason=label, request_id=step["request"] or label)
+    return side.call("RequestCancelWorkflowExecution", **chain(side, step), **fields)
 
 
 def terminate(side: Side, step: Step, label: str) -> Answer:
-    return side.call("TerminateWorkflowExecution", **chain(side, step), reason=label, details=payloads(label))
+    fields = twisted(step, reason=label, details=payloads(label))
+    return side.call("TerminateWorkflowExecution", **chain(side, step), **fields)
 
 
 def update(side: Side, step: Step, label: str) -> None:

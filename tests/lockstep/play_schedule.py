@@ -6,7 +6,7 @@ from datetime import datetime, timezone
 
 import play_client
 import play_worker
-from options import LONG, enum, memo, priority, run_options, search_attributes
+from options import LONG, enum, memo, priority, run_options, search_attributes, twisted
 from server import Answer, Fields
 from side import Side
 from steps import Step
@@ -31,9 +31,8 @@ def definition(side: Side, step: Step, label: str) -> Fields:
         exclude_calendar=[dict(year="2020,2090", hour="*/3")] if step["exclude"] else [],
         timezone_name="" if step["due"] else step["zone"],
     )
-    action = dict(
-        run_options(side, step.name, step, label), workflow_id=side.prefix + step.name, priority=priority(step)
-    )
+    run = twisted(step, **run_options(side, step.name, step, label))
+    action = dict(run, workflow_id=side.prefix + step.name, priority=priority(step))
     schedule = dict(
         spec=spec,
         action=dict(start_workflow=action),

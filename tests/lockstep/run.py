@@ -3,6 +3,7 @@
 import argparse
 import sys
 from collections import Counter
+from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass, field
 from functools import partial
@@ -13,18 +14,21 @@ from filters import Filters
 from generate import Activities, Generator, Schedules
 from generate_deployments import Deployments
 from generate_nexus import Nexus
+from generate_rare import rare
 from generate_workflows import Pauses, Workflows
 from server import Server
 from shrink import shrink
+from side import Side
 from steps import parse_list, show_list
 
-GENERATORS: dict[str, type[Generator]] = {
+GENERATORS: dict[str, Callable[[int, Side], Generator]] = {
     "workflows": Workflows,
     "activities": Activities,
     "schedules": Schedules,
     "deployments": Deployments,
     "nexus": Nexus,
     "pauses": Pauses,
+    "rare": rare,
 }
 AREAS = [*GENERATORS, "filters"]
 # Some effects show in no call, so a step can overtake them. A difference counts if slower plays differ too.
@@ -60,7 +64,8 @@ class Verdict:
 
 def areas_of(seed: int) -> list[str]:
     """Any six seeds in a row play each area at least twice."""
-    return ["workflows", "filters", ("schedules", "activities")[seed % 2], ("pauses", "deployments", "nexus")[seed % 3]]
+    some = [("schedules", "activities")[seed % 2], ("pauses", "deployments", "nexus")[seed % 3]]
+    return ["workflows", "filters", *some, "rare"]
 
 
 class Tester:

@@ -14,7 +14,8 @@ from views import NO_RUN, Record, Run
 
 
 def label_in(payloads: Message) -> str:
-    return str(payloads.payloads[0].data.decode().strip('"'))
+    """Returns an empty label if the step has left the payloads out."""
+    return "".join(payload.data.decode().strip('"') for payload in payloads.payloads[:1])
 
 
 def number_of(label: str) -> int:
@@ -88,7 +89,7 @@ class Scene:
     def request_id(self, payloads: Message) -> str:
         """Returns the request id of the step whose label is in these payloads."""
         label = label_in(payloads)
-        return self.steps[number_of(label) - 1]["request"] or label
+        return label and (self.steps[number_of(label) - 1]["request"] or label)
 
     def repeats(self, *keys: str) -> bool:
         """Returns whether an earlier call like the current one was taken, with the same values of these options."""

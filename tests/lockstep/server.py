@@ -72,6 +72,10 @@ class Server:
     def call(self, method: str, /, **fields: object) -> Message:
         return outcome(lambda: getattr(self.stub, method)(self.request(method, fields), timeout=CALL_LIMIT_S))
 
+    def call_as(self, headers: dict[str, str], method: str, /, **fields: object) -> Message:
+        request, metadata = self.request(method, fields), tuple(headers.items())
+        return outcome(lambda: getattr(self.stub, method)(request, timeout=CALL_LIMIT_S, metadata=metadata))
+
     def begin(self, method: str, **fields: object) -> OpenCall:
         return OpenCall(getattr(self.stub, method).future(self.request(method, fields), timeout=OPEN_CALL_LIMIT_S))
 

@@ -41,10 +41,16 @@ class Waiting(NamedTuple):
     call: OpenCall
 
 
+class FirstPage(NamedTuple):
+    page: Message
+    is_backward: bool
+    length: int  # of the history at that time
+
+
 class Side:
     def __init__(self, server: Server, pace: Pace) -> None:
         self.namespace, self.call, self.begin = server.namespace, server.call, server.begin
-        self.operate = server.operate
+        self.operate, self.call_as = server.operate, server.call_as
         self.pace = pace
         self.prefix = new_prefix()
         # The names of deployments and endpoints must not contain a dot.
@@ -55,6 +61,9 @@ class Side:
         self.schedules: dict[str, Schedule | None] = {}
         self.tasks: dict[str, Message] = {}
         self.activity_tokens: dict[tuple[str, str], bytes] = {}
+        # By name: what the last read of a history or of a standalone activity has left for a later step.
+        self.first_pages: dict[str, FirstPage] = {}
+        self.long_poll_tokens: dict[str, bytes] = {}
         # Updates, queries and polls for results, by the label of their step.
         self.waiting: dict[str, Waiting] = {}
         # By run id: whether the last task tried to close the run, but new events had arrived.

@@ -8,6 +8,7 @@
 mod aftermath;
 mod case;
 mod edge;
+mod heavy;
 mod long_lists;
 mod nodes;
 mod request;
@@ -46,10 +47,16 @@ fn setting<T: std::str::FromStr<Err: std::fmt::Debug>>(name: &str, default: T) -
     std::env::var(name).map_or(default, |text| text.parse().expect(name))
 }
 
-/// Returns the cases of a run. The RPCs take turns, so that lists see the objects of other cases.
-fn cases(seed: u64) -> Vec<Case> {
+fn chosen_rpcs() -> Vec<&'static Rpc> {
     let names = setting("REQUESTS_RPCS", String::new());
     let is_chosen = |rpc: &&Rpc| names.split(',').any(|name| rpc.name().starts_with(name));
+    let rpcs: Vec<_> = RPCS.values().filter(is_chosen).collect();
+    assert!(!rpcs.is_empty(), "no RPC begins with {names}");
+    rpcs
+}
+
+/// Returns the cases of a run. The RPCs take turns, so that lists see the objects of other cases.
+fn cases(seed: u64) -> Vec<Case> {
     let rounds: u64 = setting("REQUESTS_ROUNDS", 1);
     // Each id gets one of two lengths: too long to be stored, and too long to be looked up.
     let long_id = site::Edge::LongId(if seed.is_multiple_of(2) {
@@ -68,8 +75,7 @@ fn cases(seed: u64) -> Vec<Case> {
             site,
         })
     };
-    let mut cases: Vec<Case> = RPCS.values().filter(is_chosen).flat_map(cases_of).collect();
-    assert!(!cases.is_empty(), "no RPC begins with {names}");
+    let mut cases: Vec<Case> = chosen_rpcs().into_iter().flat_map(cases_of).collect();
     cases.sort_by_key(|case| case.number);
     cases
 }

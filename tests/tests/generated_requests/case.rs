@@ -103,19 +103,44 @@ struct Running<'a> {
 }
 
 impl Case {
-    /// Returns the description of a fault as the error.
-    pub(crate) async fn run(self, caller: &Caller) -> Result<Tally, String> {
+    fn begin(self, caller: &Caller) -> Running<'_> {
         let id = self.to_string();
         let hash = |hash: u64, byte: u8| hash.wrapping_mul(257).wrapping_add(byte.into());
         let mut random = ChaCha8Rng::seed_from_u64(id.bytes().fold(0, hash));
-        let mut running = Running {
+        Running {
             rpc: self.rpc,
             caller,
             scene: Scene::new(caller, &id, random.random()),
             random,
             tally: Tally::default(),
             note: String::new(),
-        };
+        }
+    }
+
+    /// Sends one request for the objects of a scene that exists already. The first case has no edge
+    /// values. Returns the description of a fault as the error.
+    pub(crate) async fn send_to(self, scene: &mut Scene) -> Result<Tally, String> {
+        let caller = scene.caller.clone();
+        let mut running = self.begin(&caller);
+        std::mem::swap(&mut running.scene, scene);
+        // Optional fields can make a poll wait for ever, so no request gets the patience of a first.
+        running.note = "usual values".to_owned();
+        let site = self
+            .rpc
+            .sites
+            .choose(&mut running.random)
+            .filter(|_| self.number > 0);
+        let sent = Box::pin(running.send(site.as_slice())).await;
+        *scene = running.scene;
+        match sent {
+            Ok(_) | Err(Stop::Refused(_)) => Ok(running.tally),
+            Err(Stop::Fault(fault)) => Err(format!("{}: {fault}", running.note)),
+        }
+    }
+
+    /// Returns the description of a fault as the error.
+    pub(crate) async fn run(self, caller: &Caller) -> Result<Tally, String> {
+        let mut running = self.begin(caller);
         match Box::pin(running.run(self)).await {
             Ok(()) => {}
             // A change of the leader can lose a task of the scene.

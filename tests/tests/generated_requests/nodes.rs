@@ -116,20 +116,27 @@ impl Nodes {
         }
     }
 
+    pub(crate) async fn metrics(&self, id: u64) -> String {
+        let mut nodes = self.cluster.nodes().into_iter();
+        let (_, addresses) = nodes.find(|(node, _)| *node == id).unwrap();
+        let (_, page) = get(&addresses.http, "/metrics", PATIENCE).await.unwrap();
+        String::from_utf8_lossy(&page).into_owned()
+    }
+
     /// Writes a mark, and checks the digests and the metrics of all nodes.
     pub(crate) async fn assert_sound(&self) {
         let digests = self.digests_of_a_mark().await;
         self.assert_no_panic();
         assert_eq!(digests.unwrap().len(), 1, "the states differ");
-        for (id, addresses) in self.cluster.nodes() {
-            let (_, page) = get(&addresses.http, "/metrics", PATIENCE).await.unwrap();
+        for id in self.cluster.ids() {
+            let page = self.metrics(id).await;
             for (name, most) in [
                 ("steadfast_panics_total", 0),
                 ("steadfast_digest_mismatches_total", 0),
                 ("steadfast_quarantined_executions", 0),
                 ("steadfast_mutation_steps_max", MUTATION_STEPS_MAX),
             ] {
-                let found = metric(&String::from_utf8_lossy(&page), name);
+                let found = metric(&page, name);
                 assert!(found <= most, "node {id}: {name} is {found}");
             }
         }

@@ -11,7 +11,7 @@ use rand::{Rng, SeedableRng};
 use rand_chacha::ChaCha8Rng;
 use std::convert::Infallible;
 use steadfast_proto::temporal::command::v1::{self as command, Command, command::Attributes};
-use steadfast_proto::temporal::common::v1::{ActivityType, RetryPolicy, WorkflowExecution};
+use steadfast_proto::temporal::common::v1::{ActivityType, Memo, RetryPolicy, WorkflowExecution};
 use steadfast_proto::temporal::enums::v1::{CommandType, IndexedValueType};
 use steadfast_proto::temporal::operatorservice::{
     self,
@@ -133,7 +133,7 @@ impl Scene {
     }
 
     /// Brings the objects into the state that an RPC needs.
-    async fn advance_for(&mut self, rpc: &Rpc) -> Result<(), Stop> {
+    pub(crate) async fn advance_for(&mut self, rpc: &Rpc) -> Result<(), Stop> {
         if rpc.is("Batch") && !rpc.is("Start") {
             #[expect(deprecated, reason = "the usual request names its workflow there")]
             let slow = wire::StartBatchOperationRequest {
@@ -210,19 +210,26 @@ impl Scene {
         self.call("AddSearchAttributes", word).await
     }
 
-    /// Creates a workflow with a started and a queued activity, a timer, an accepted update and a
-    /// started workflow task.
-    pub(crate) async fn create_workflow(&mut self) -> Result<(), Stop> {
+    /// Starts the workflow and its first task. Returns the run id.
+    pub(crate) async fn start_eagerly(&mut self, memo: Option<Memo>) -> Result<String, Stop> {
         let eager = wire::StartWorkflowExecutionRequest {
             request_eager_execution: true,
             workflow_task_timeout: Some(LONG),
+            memo,
             ..Default::default()
         };
         let started: wire::StartWorkflowExecutionResponse =
             self.call("StartWorkflowExecution", eager).await?;
         self.workflow_task = started.eager_workflow_task.unwrap_or_default().task_token;
+        Ok(started.run_id)
+    }
+
+    /// Creates a workflow with a started and a queued activity, a timer, an accepted update and a
+    /// started workflow task.
+    pub(crate) async fn create_workflow(&mut self) -> Result<(), Stop> {
+        let run_id = self.start_eagerly(None).await?;
         if self.random.random() {
-            self.names.run_id = started.run_id;
+            self.names.run_id = run_id;
         }
         let id = self.names.id.clone();
         let mut commands = vec![

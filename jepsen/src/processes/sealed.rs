@@ -9,11 +9,11 @@ use std::time::SystemTime;
 
 /// The environment variable of the inner process: `yes` inside namespaces, otherwise the reason why
 /// there are none.
-const SEALED: &str = "STEADFAST_JEPSEN_SEALED";
+const SEALED: &str = "JEPSEN_SEALED";
 /// Limits the runs with the same name and seed that start in the same second.
 const RUNS_AT_ONCE: u32 = 100;
 /// The environment variable with the number of the run, which is part of the names of its cgroups.
-pub(super) const RUN_NUMBER: &str = "STEADFAST_JEPSEN_RUN";
+pub(super) const RUN_NUMBER: &str = "JEPSEN_RUN";
 
 const UNSHARE: [&str; 9] = [
     "--net",

@@ -244,7 +244,7 @@ impl Cluster {
         let Crashed { id, disk, clock } = crashed;
         self.trace.line(|| format!("start of {id}"));
         let (options, environment, disk) = self.new_life(id, disk, &clock);
-        let node = Node::start_with(options, environment).await?;
+        let node = Box::pin(Node::start_with(options, environment)).await?;
         self.network.listen(&name(id), node.raft().inbound());
         let access = NodeAccess {
             shard: node.shard().clone(),

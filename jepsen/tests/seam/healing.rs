@@ -6,7 +6,7 @@ use crate::seam::{assert_equal_replicas, trace_of};
 use std::time::Duration;
 use steadfast_jepsen::simulation::{Cluster, Crashed, eventually};
 use steadfast_storage::disk::CrashLoss;
-use tokio::time::{advance, sleep, timeout};
+use tokio::time::{sleep, timeout};
 
 const HEALED: &str = "last_healing_timestamp_seconds";
 
@@ -114,12 +114,11 @@ fn two_of_five_logs_heal_at_once() {
 }
 
 #[test]
-fn damage_in_a_log_that_nobody_reads_is_found_within_a_day() {
+fn damage_in_a_log_that_nobody_reads_is_found() {
     trace_of(5, async |trace| {
         let mut cluster = Cluster::start(5, 1, &trace).await.unwrap();
         sleep(MARK_WAIT).await;
         flip(&cluster, 1, ".log");
-        advance(Duration::from_secs(24 * 60 * 60)).await;
         let reason = cluster.failed(1).await;
         assert!(reason.contains(".log is damaged at byte 41"), "{reason}");
         // A single node has nobody to ask.

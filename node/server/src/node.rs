@@ -274,7 +274,7 @@ impl Node {
             None => {
                 // Healing can take hours. Meanwhile clients must fail at once, and try another node.
                 drop(listeners);
-                healed = heal::heal(&options, &environment, &identity).await?;
+                healed = Box::pin(heal::heal(&options, &environment, &identity)).await?;
                 listeners = ports::grpc_and_raft(&options, &security).await?;
                 heal::open(&directory, &environment)?
             }

@@ -5,11 +5,24 @@
 use crate::disk::Disk;
 use std::io;
 use std::path::Path;
+use std::time::Duration;
 
 /// An empty file in the directory of the log or of the state. Older programs ignore it.
 const NOTE: &str = "DAMAGED";
 /// Linux reports a bad block as EIO, and a wrong checksum of the file system as EBADMSG or EUCLEAN.
 const BAD_BLOCK_ERRORS: [i32; 3] = [5, 74, 117];
+/// The mean rate of the checks, up to a size of 37 GiB.
+const CHECKED_BYTES_PER_SECOND: u64 = 64 << 10;
+/// An idle node looks this often whether a check is due.
+pub const CHECK_INTERVAL_MIN: Duration = Duration::from_secs(60);
+const WEEK: Duration = Duration::from_secs(7 * 24 * 60 * 60);
+
+/// Returns the time after which files of this size are checked again. Most of their bytes are never
+/// read otherwise.
+#[must_use]
+pub fn check_interval(bytes: u64) -> Duration {
+    Duration::from_secs(bytes / CHECKED_BYTES_PER_SECOND).clamp(CHECK_INTERVAL_MIN, WEEK)
+}
 
 /// Notes durably that the files in `dir` need a check.
 ///
@@ -56,6 +69,12 @@ pub(crate) fn is_bad_block(error: &io::Error) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn small_files_are_checked_each_minute_and_the_largest_each_week() {
+        let seconds = [0, 1 << 30, u64::MAX].map(|bytes| check_interval(bytes).as_secs());
+        assert_eq!(seconds, [60, 16_384, 604_800]);
+    }
 
     #[test]
     fn only_the_errors_of_lost_bytes_count_as_damage() {

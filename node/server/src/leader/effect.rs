@@ -5,6 +5,7 @@ use super::updates::Updates;
 use super::{Leader, claim, queues};
 use crate::shard::{Core, Office};
 use steadfast_engine::Effect;
+use steadfast_engine::id::QueueKey;
 
 /// Must be quick, because it runs on the apply thread.
 pub(super) fn release(
@@ -43,18 +44,7 @@ pub(super) fn release(
                     identity,
                 },
                 _,
-            ) => {
-                let Some(first) = queues.first() else {
-                    continue;
-                };
-                core.end_worker(first.namespace, &instance_key);
-                if let Some((_, leader)) = led {
-                    leader.matching.forget_poller(&queues, &identity);
-                    leader
-                        .version_pollers
-                        .forget_worker(first.namespace, &instance_key);
-                }
-            }
+            ) => end_worker(core, led.map(|it| it.1), &queues, &instance_key, &identity),
             (Effect::ApiKeyRevoked, _) => core.report_revocation(),
             (Effect::RoutingChanged(queue), Some((_, leader))) => {
                 leader.route_direct(&|| core.view(), &queue)
@@ -88,5 +78,21 @@ pub(super) fn release(
                 None,
             ) => {}
         }
+    }
+}
+
+fn end_worker(
+    core: &Core,
+    leader: Option<&Leader>,
+    queues: &[QueueKey],
+    instance_key: &str,
+    identity: &str,
+) {
+    let Some(first) = queues.first() else { return };
+    core.end_worker(first.namespace, instance_key);
+    if let Some(leader) = leader {
+        leader.matching.forget_poller(queues, identity);
+        let pollers = &leader.version_pollers;
+        pollers.forget_worker(first.namespace, instance_key);
     }
 }

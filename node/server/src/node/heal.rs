@@ -15,12 +15,10 @@ use steadfast_storage::directory::{Directory, Identity, log_dir, state_dir};
 use steadfast_storage::disk::Disk;
 use steadfast_storage::log::{self, Log, LogWriter, Recovered};
 use steadfast_storage::state::{Keeper, Manifest, Remains, StateError, StateStore};
-use tokio::time::sleep;
+use tokio::time::{Instant, sleep};
 
-/// The log is checked again after this time. A start has just read all of it.
-const LOG_CHECK_INTERVAL: Duration = Duration::from_secs(24 * 60 * 60);
 /// The pause before the check of each segment.
-const SEGMENT_PAUSE: Duration = Duration::from_secs(10);
+const SEGMENT_PAUSE: Duration = Duration::from_secs(5);
 /// A majority without this node needs this many other voters.
 const OTHERS_FOR_A_LOG: usize = 2;
 
@@ -203,10 +201,13 @@ fn install(
     Ok(remains.install(&staged)?)
 }
 
-/// Reads the whole log once a day, because a node that keeps up never reads it. Damage ends the node.
+/// Checks the log again and again, because a node that keeps up never reads it. Damage ends the node.
 pub(super) async fn check_log(log: Log, threads: Threads, watchdog: Watchdog) {
     loop {
-        sleep(LOG_CHECK_INTERVAL).await;
+        let began = Instant::now();
+        while began.elapsed() < damage::check_interval(log.bytes_after(0)) {
+            sleep(damage::CHECK_INTERVAL_MIN).await;
+        }
         let mut next = Some(0);
         while let Some(from) = next {
             sleep(SEGMENT_PAUSE).await;

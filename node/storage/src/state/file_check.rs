@@ -5,17 +5,15 @@ use super::manifest::FileEntry;
 use super::page::read_exact;
 use super::stored::Stored;
 use super::table::Table;
+use crate::damage::check_interval;
 use crate::disk::{Disk, DiskFile};
 use std::path::Path;
 use std::sync::Arc;
-use std::time::Duration;
 use tokio::time::Instant;
 use xxhash_rust::xxh3::Xxh3;
 
 /// The bytes that one step of a check reads.
 pub(crate) const CHECK_STEP_BYTES: u64 = 1 << 20;
-/// A file is checked again after this time, because most of its pages are never read otherwise.
-const CHECK_INTERVAL: Duration = Duration::from_secs(7 * 24 * 60 * 60);
 
 /// Opens a file, and compares its length.
 pub(crate) fn open_whole(
@@ -92,9 +90,10 @@ pub(crate) struct SlowCheck(Option<(Arc<Table>, Check)>);
 impl SlowCheck {
     /// Returns false when no file needs a check.
     pub(crate) fn step(&mut self, stored: &Stored) -> Result<bool, StateError> {
+        let interval = check_interval(stored.manifest.file_bytes());
         let is_due = |table: &&Arc<Table>| {
             let checked_at = *table.checked_at.lock();
-            checked_at.is_none_or(|at| at.elapsed() >= CHECK_INTERVAL)
+            checked_at.is_none_or(|at| at.elapsed() >= interval)
         };
         let (table, mut check) = match self.0.take() {
             Some(begun) => begun,

@@ -17,6 +17,7 @@ use super::room::Room;
 use super::shared::Shared;
 use super::stored::Stored;
 use super::table_writer::remove_file;
+use crate::damage::CHECK_INTERVAL_MIN;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
@@ -34,8 +35,6 @@ const MERGES_MAX: usize = 3;
 const CHECK_RATE_DIVISOR: u64 = 4;
 /// An idle keeper looks this often whether a waiting merge has room, or a replaced file is free.
 const ROOM_CHECK_INTERVAL: Duration = Duration::from_secs(5);
-/// Nothing wakes the keeper of a cluster without writes, but its files are due for a check some day.
-const IDLE_MAX: Duration = Duration::from_secs(60 * 60);
 
 /// Does the background work of a [`StateStore`](super::StateStore). Each store needs exactly one
 /// running keeper, because nothing becomes durable without it.
@@ -92,7 +91,7 @@ impl<R: Record> Keeper<R> {
             match self.timed_step()? {
                 KeeperStep::Worked => {}
                 KeeperStep::Rest(pause) => self.shared.wake.wait(Some(pause)),
-                KeeperStep::Idle => self.shared.wake.wait(Some(IDLE_MAX)),
+                KeeperStep::Idle => self.shared.wake.wait(Some(CHECK_INTERVAL_MIN)),
                 KeeperStep::Stopped => return Ok(()),
             }
         }

@@ -1,8 +1,9 @@
 //! Shares the room for calls in flight between their destinations.
 //!
 //! A lane may begin a call while it holds less than a quarter of what is still free, in calls and in
-//! bytes. So one lane gets at most a fifth of the room. About 30 destinations that do not answer
-//! use all of it; the lanes then take turns as calls end.
+//! bytes. So one lane gets at most a fifth of the room. The last quarter of the room is only for lanes
+//! without a call in flight. When their first calls have used that too, the lanes take turns as calls
+//! end.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use steadfast_engine::id::QueueKey;
@@ -120,8 +121,12 @@ impl Lanes {
             let destination = self.turns.pop_front()?;
             let lane = self.lanes.entry(destination).or_default();
             lane.has_turn = false;
-            if lane.in_flight.len() * SHARE_DIVISOR < self.most.calls - self.used.calls
-                && lane.bytes * SHARE_DIVISOR < self.most.bytes - self.used.bytes
+            let fits = |own: usize, used: usize, most: usize| {
+                (most - used) > (own * SHARE_DIVISOR).max(most / SHARE_DIVISOR)
+            };
+            if lane.in_flight.is_empty()
+                || fits(lane.in_flight.len(), self.used.calls, self.most.calls)
+                    && fits(lane.bytes, self.used.bytes, self.most.bytes)
             {
                 return Some(destination);
             }
@@ -236,6 +241,17 @@ pub(super) mod tests {
                 lanes.wake(destination(hash));
                 assert!(!fill(&mut lanes, 1_000, bytes).is_empty());
             }
+        }
+    }
+
+    #[test]
+    fn many_busy_destinations_leave_room_for_the_first_calls_of_others() {
+        for bytes in [1, 100] {
+            let mut lanes = Lanes::new(ROOM);
+            (0..40).for_each(|hash| lanes.wake(destination(hash)));
+            assert_eq!(fill(&mut lanes, 1_000, bytes).len(), 75);
+            (40..65).for_each(|hash| lanes.wake(destination(hash)));
+            assert_eq!(fill(&mut lanes, 1_000, bytes).len(), 25);
         }
     }
 

@@ -7,7 +7,7 @@ use steadfast_engine::mutation::ExecutionTarget;
 use steadfast_engine::proto::Proto;
 use steadfast_engine::read::describe::workflow_execution;
 use steadfast_engine::tables::Record;
-use steadfast_engine::{Mutation, Refusal, Reply};
+use steadfast_engine::{ENGINE_VERSION, Mutation, Refusal, Reply, outgoing};
 use steadfast_proto::temporal::command::v1::ScheduleActivityTaskCommandAttributes;
 use steadfast_proto::temporal::command::v1::command::Attributes;
 use steadfast_proto::temporal::common::v1::callback::{Nexus, Variant};
@@ -212,4 +212,27 @@ fn an_unpause_queues_more_activities_than_its_budget_allows() {
     }
     world.check();
     assert_eq!(queued(&world), 2_001);
+}
+
+#[test]
+fn only_the_first_deletion_of_a_quarantined_run_waits_for_its_callbacks() {
+    let ready_calls = |version| {
+        let mut world = World::of_engine_version(version);
+        attach(&mut world, "a", vec![callback(200)]).unwrap();
+        let run = world.newest("main").run;
+        [(); 2].map(|()| {
+            let (run, reason) = (run.clone(), "a bug".to_owned());
+            let is_there = world.call(Mutation::QuarantineRun { run, reason }).is_ok();
+            let deleted = world.call(Mutation::DeleteWorkflowExecution(target()));
+            assert_eq!(deleted.is_ok(), is_there);
+            world.pass(1);
+            let calls = world.memory.0.values().filter(|record| {
+                matches!(&***record, Record::ReadyCall(ready)
+                    if outgoing::load(&world.memory, &ready.call, world.now).unwrap().is_some())
+            });
+            (calls.count(), world.runs().len())
+        })
+    };
+    assert_eq!(ready_calls(3), [(0, 0), (0, 0)]);
+    assert_eq!(ready_calls(ENGINE_VERSION), [(1, 1), (0, 0)]);
 }

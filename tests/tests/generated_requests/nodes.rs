@@ -117,7 +117,7 @@ impl Nodes {
     }
 
     pub(crate) async fn metrics(&self, id: u64) -> String {
-        let mut nodes = self.cluster.nodes().into_iter();
+        let mut nodes = self.cluster.nodes();
         let (_, addresses) = nodes.find(|(node, _)| *node == id).unwrap();
         let (_, page) = get(&addresses.http, "/metrics", PATIENCE).await.unwrap();
         String::from_utf8_lossy(&page).into_owned()

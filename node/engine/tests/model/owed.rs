@@ -40,6 +40,8 @@ fn has_waited(before: &Memory, mutation: &Mutation, key: &[u8]) -> bool {
     };
     let fired = match mutation {
         Mutation::FireDue(key) => before.0.get(key).map(|record| &**record),
+        // It deletes a run only after its retention.
+        Mutation::DeleteSlice(_) => return true,
         _ => None,
     };
     has_broken_again || matches!(fired, Some(Record::Due(due)) if due.kind == DueKind::Retention)

@@ -165,13 +165,13 @@ rules! {
     WorkflowPause 3
         "Operators pause and unpause workflows.";
     ReadsArePaid 4
-        "Long work also pauses for the bytes that it has read.";
+        "Long work also pauses for the bytes that it has read. A change of routing replaces the unfinished scan of its queue. A workflow task reads the buffered events once.";
     LargePartsApart 4
-        "A large memo and large heartbeat details have records of their own, which only their readers load.";
+        "Large memos, activity inputs, heartbeat details and similar parts have records of their own, which only their readers load.";
     PausesAreCounted 4
         "A run counts its paused activities, so that a call about one activity reads no other.";
     DeletionLeavesNothing 4
-        "The deletion of a run removes its waiting tasks and time-outs. The deletion of a namespace gives each callback one attempt.";
+        "A deletion removes all waiting tasks and due items of an execution. The deletion of a namespace or of a quarantined execution gives each callback one attempt.";
     AttachedActivityStarts 4
         "A repeated start that had attached to a standalone activity gets its first answer.";
     AnyFailureById 4

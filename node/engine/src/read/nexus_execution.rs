@@ -179,7 +179,7 @@ pub fn execution_info(
         user_metadata: run.user_metadata.as_deref().cloned(),
         links: run.links.iter().map(|link| link.0.clone()).collect(),
         identity: run.identity.clone(),
-        state_size_bytes: 0,
+        state_size_bytes: bincode::serialized_size(run).map_or(0, u64::cast_signed),
     }
 }
 

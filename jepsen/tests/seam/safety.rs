@@ -262,7 +262,8 @@ fn nodes_whose_disks_are_all_full_stay_up_and_start_again() {
         assert_eq!(completed(), None);
 
         all_have_free(&cluster, u64::MAX);
-        eventually("the workflow completes", completed).await;
+        sleep(Duration::from_secs(15)).await;
+        assert_eq!(completed(), Some(()));
         cluster.stop().await;
     });
 }

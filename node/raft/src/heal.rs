@@ -102,15 +102,20 @@ pub async fn fetch(
         addresses.push_back(address);
         if logged_at.elapsed() >= WAIT_LOG_INTERVAL {
             logged_at = Instant::now();
-            let needed = match need {
-                Need::NotBefore(_) => "another member",
-                Need::NewMark => "a leader with a majority",
-            };
-            tracing::warn!(
-                answers = ?std::mem::take(&mut reasons),
-                "this node needs {needed} to heal its files; start the other nodes, or name a \
-                 member's Raft address with --join"
-            );
+            let answers = std::mem::take(&mut reasons);
+            match need {
+                Need::NotBefore(_) => tracing::warn!(
+                    ?answers,
+                    "this node needs another member to heal its files; start the other nodes, or \
+                     name a member's Raft address with --join"
+                ),
+                Need::NewMark => tracing::warn!(
+                    ?answers,
+                    "this node needs a leader with a majority to heal its files; start the other \
+                     nodes. Only if the logs of a majority are damaged, recover from a whole node \
+                     with `steadfast restore --from-data-dir`"
+                ),
+            }
         }
         sleep(RETRY_PAUSE).await;
     }

@@ -27,6 +27,7 @@ use std::fmt::Debug;
 use std::future::Future;
 use std::io;
 use std::pin::Pin;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 use steadfast_net::{Listener, Origin};
@@ -129,7 +130,7 @@ pub async fn serve(
 
 /// The pages of a port. Until the node has read its data, only its liveness is answered.
 #[derive(Debug, Clone, Default)]
-pub(crate) struct Pages(Arc<OnceLock<Router>>);
+pub(crate) struct Pages(Arc<OnceLock<Router>>, Arc<AtomicBool>);
 
 impl Pages {
     pub(crate) fn open(
@@ -155,6 +156,11 @@ impl Pages {
         self.0.get_or_init(|| pages);
     }
 
+    /// Lets the answers name the reason for a long start.
+    pub(crate) fn note_healing(&self) {
+        self.1.store(true, Ordering::Relaxed);
+    }
+
     pub(crate) async fn serve(self, listener: Listener, stop: CancellationToken) -> io::Result<()> {
         let routes = Router::new().fallback(dispatch).with_state(self);
         // Stops without waiting for open connections, because probes never close theirs.
@@ -176,7 +182,12 @@ async fn dispatch(
         ("/health/live", _) => "live\n".into_response(),
         (_, Some(pages)) => pages.clone().oneshot(request).await.into_response(),
         (_, None) => {
-            let text = "not ready: the node reads its data\n";
+            let text = match pages.1.load(Ordering::Relaxed) {
+                true => {
+                    "not ready: the node heals damaged files from another member; see its log\n"
+                }
+                false => "not ready: the node reads its data\n",
+            };
             (StatusCode::SERVICE_UNAVAILABLE, text).into_response()
         }
     }

@@ -274,6 +274,7 @@ impl Node {
             None => {
                 // Healing can take hours. Meanwhile clients must fail at once, and try another node.
                 drop(listeners);
+                pages.note_healing();
                 healed = Box::pin(heal::heal(&options, &environment, &identity)).await?;
                 listeners = ports::grpc_and_raft(&options, &security).await?;
                 heal::open(&directory, &environment)?

@@ -185,7 +185,8 @@ impl ServerArgs {
         }
         // A directory with an identity but without a log passes here: a later check refuses it with
         // a better message.
-        let holds_a_node = self.data_dir.join("IDENTITY").exists();
+        let files = ["IDENTITY", "IDENTITY.copy"].map(|name| self.data_dir.join(name));
+        let holds_a_node = files.iter().any(|file| file.exists());
         if initial_members.is_empty() && self.join.is_none() && !holds_a_node {
             return contradiction(format!(
                 "{} holds no node: one that begins a cluster needs --initial-members, one that \

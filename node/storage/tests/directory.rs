@@ -126,6 +126,20 @@ fn every_flipped_bit_is_healed_from_the_copy() {
 }
 
 #[test]
+fn a_member_never_gets_a_new_identity() {
+    let disk = SimulatedDisk::new();
+    let mut directory = open(&disk).unwrap();
+    directory.establish(identity()).unwrap();
+    directory.log_marker().set().unwrap();
+    drop(directory);
+    disk.remove(&Path::new(DIR).join("IDENTITY")).unwrap();
+    assert_eq!(open(&disk).unwrap().identity(), Some(&identity()));
+    disk.remove(&Path::new(DIR).join("IDENTITY.copy")).unwrap();
+    let error = open(&disk).unwrap_err().to_string();
+    assert!(error.contains("is missing or empty"), "{error}");
+}
+
+#[test]
 fn without_a_copy_every_flipped_bit_is_noticed_and_named() {
     let disk = SimulatedDisk::new();
     open(&disk).unwrap().establish(identity()).unwrap();

@@ -66,8 +66,8 @@ impl Shard {
         if self.polls_end().is_cancelled() {
             return Ok(None);
         }
-        // An activity would run, and its result would be refused.
-        if poll.queue.kind == TaskKind::Activity && core.is_disk_full() {
+        // The result would be refused. The task would run in vain, and its retries would slow down.
+        if core.is_disk_full() {
             return Err(Unavailable::DiskLow);
         }
         let visit = Visit {

@@ -163,6 +163,7 @@ impl Admin for NodeAdmin {
             };
             problems.push(format!("node {node_id} does not serve: {why}"));
         }
+        problems.extend(self.shard.disk_problems());
         if quarantine::list(&self.shard.view(), 0, 1).is_ok_and(|runs| !runs.is_empty()) {
             problems.push(
                 "executions are quarantined: see `steadfast cluster quarantine list`".to_owned(),

@@ -105,7 +105,13 @@ pub(super) async fn heal(
         if others.len() < others_min && options.join.is_empty() {
             return Err(damage);
         }
-        tracing::error!(%damage, "this node heals its files from another member");
+        // The advice after the fact is for a node that cannot heal.
+        let text = damage.to_string();
+        let fact = text.split("; ").next();
+        tracing::error!(
+            damage = fact,
+            "this node heals its files from another member"
+        );
         // From here on, the log and the state may not fit together.
         damage::note(disk, &dirs[1])?;
         let peer = Peer {

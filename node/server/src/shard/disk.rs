@@ -1,6 +1,6 @@
 //! Watches the free space of this node and of the other voters, and says which work has room.
 
-use super::{Class, Core};
+use super::{Class, Core, Shard};
 use parking_lot::Mutex;
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicU32, Ordering};
@@ -75,6 +75,27 @@ impl Core {
     }
 }
 
+impl Shard {
+    /// Returns a line for each member whose disk is nearly full.
+    pub(crate) fn disk_problems(&self) -> Vec<String> {
+        let (core, disks) = (&self.core, &self.core.health.disks);
+        let reported = disks.reported.lock().clone().into_iter();
+        let mut levels: BTreeMap<_, _> = reported.map(|(id, (level, _))| (id, level)).collect();
+        levels.insert(core.node_id, disks.own_level());
+        let line = |(id, level)| {
+            let how = match level {
+                ROOM => return None,
+                LOW => "nearly full",
+                _ => "full",
+            };
+            Some(format!(
+                "the disk of node {id} is {how}: delete workflows or enlarge the disk"
+            ))
+        };
+        levels.into_iter().filter_map(line).collect()
+    }
+}
+
 /// Open workflows can send any number of these.
 fn brings_payloads(mutation: &Mutation) -> bool {
     matches!(
@@ -127,11 +148,13 @@ fn note(core: &Core, room: FreeSpace) {
         (false, true) => LOW,
         (false, false) => ROOM,
     };
-    if disks.own.swap(own, Ordering::Relaxed) == ROOM && own > ROOM {
-        tracing::warn!(
+    match (disks.own.swap(own, Ordering::Relaxed), own) {
+        (ROOM, LOW..) => tracing::warn!(
             free,
             "the disk is nearly full: new work is refused until there is room"
-        );
+        ),
+        (LOW.., ROOM) => tracing::info!(free, "the disk has room again"),
+        _ => {}
     }
     // One full disk must not stop the workers. Its node stops instead.
     let level = core.majority_level(own).max(own.min(LOW));

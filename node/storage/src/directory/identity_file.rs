@@ -1,6 +1,6 @@
 //! The file with the identity of a data directory, and its copy. No other node could heal it.
 
-use super::{DirectoryError, IDENTITY, Identity, failed};
+use super::{DirectoryError, IDENTITY, Identity, LOG_BEGUN, failed};
 use crate::damage::is_bad_block;
 use crate::disk::Disk;
 use crate::format::Format;
@@ -54,6 +54,9 @@ fn has_its_checksum(bytes: &[u8]) -> bool {
 }
 
 fn from_bytes(bytes: &[u8]) -> Result<(Identity, Format), Unreadable> {
+    if bytes.is_empty() {
+        return Err(Unreadable::Damaged("it is missing or empty"));
+    }
     let text = str::from_utf8(bytes).map_err(|_| Unreadable::Damaged("it is not text"))?;
     let mut lines = text.lines();
     if lines.next() != Some(TITLE) {
@@ -114,8 +117,11 @@ pub(super) fn read_identity(
     disk: &dyn Disk,
     dir: &Path,
 ) -> Result<Option<(Identity, Format)>, DirectoryError> {
-    let Some(bytes) = read(disk, &dir.join(IDENTITY))? else {
-        return Ok(None);
+    let bytes = match read(disk, &dir.join(IDENTITY))? {
+        Some(bytes) => bytes,
+        // A new identity would disown the votes in the log.
+        None if disk.exists(&dir.join(LOG_BEGUN)).is_ok_and(|begun| begun) => Vec::new(),
+        None => return Ok(None),
     };
     let unreadable = match from_bytes(&bytes) {
         Ok(found) => return Ok(Some(found)),
@@ -140,12 +146,18 @@ pub(super) fn read_identity(
 
 /// Writes both files again if they differ: one is damaged, or an older program wrote no copy.
 pub(super) fn mend_identity(disk: &dyn Disk, dir: &Path) -> Result<(), DirectoryError> {
-    let bytes = read(disk, &dir.join(IDENTITY))?;
-    if bytes != read(disk, &dir.join(COPY))?
+    let (bytes, copy) = (
+        read(disk, &dir.join(IDENTITY))?,
+        read(disk, &dir.join(COPY))?,
+    );
+    if bytes != copy
         && let Some((identity, format)) = read_identity(disk, dir)?
     {
-        if !bytes.is_some_and(|bytes| has_its_checksum(&bytes)) {
-            tracing::warn!("the file {IDENTITY} was damaged, and is healed; check the disk");
+        let is_whole = |bytes: Vec<u8>| has_its_checksum(&bytes);
+        if !bytes.is_some_and(is_whole) || !copy.is_none_or(is_whole) {
+            tracing::warn!(
+                "the file {IDENTITY} or its copy was damaged, and is healed; check the disk"
+            );
         }
         write_identity(disk, dir, &identity, format)?;
     }

@@ -17,7 +17,8 @@ pub enum LogError {
     /// Bytes that were durable have changed.
     #[error(
         "log file {} is damaged at byte {offset}: {what}; do not repair it: a node heals it from a \
-         majority of other voters when it starts. If there is none, restore a backup", file.display()
+         majority of other voters when it starts. If it finds none, name one with --join. If \
+         there is none, restore a backup", file.display()
     )]
     Damaged {
         file: PathBuf,

@@ -14,9 +14,9 @@ pub struct IndexError(pub String);
 pub enum StateError {
     /// A file is missing, truncated or changed. The node must not run with it.
     #[error(
-        "state file {} is damaged: {what}; a node heals it from another member when it starts. If \
-         there is none, check that the whole data directory was copied and is mounted, and only \
-         then restore a backup", file.display()
+        "state file {} is damaged: {what}; a node heals it from another member when it starts. \
+         If it finds none, name one with --join. If there is none, check that the whole data \
+         directory was copied and is mounted, and only then restore a backup", file.display()
     )]
     Damaged {
         file: PathBuf,

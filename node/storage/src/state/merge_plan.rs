@@ -116,6 +116,14 @@ impl MergePlanner {
         let base = due_base(manifest, options, situation.room);
         if let Some((bytes, reserve)) = base.filter(|_| first_free == 0) {
             add(0..layers.len(), reserve, bytes, self.pause_marks);
+            // A delta is one large file, and a merge needs room for a file of each layer. So if
+            // deleted data waits for room, fewer layers go first, and come out in small files.
+            if reserve == Reserve::ToRun && manifest.format == Format::Four {
+                for first in 1..layers.len() - 1 {
+                    let bytes = layers[first..].iter().map(Layer::file_bytes).sum();
+                    add(first..layers.len(), reserve, bytes, 1);
+                }
+            }
         }
         let reserve = match is_crowded(manifest, options) {
             true => Reserve::ToRun,

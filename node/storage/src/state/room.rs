@@ -73,14 +73,15 @@ impl Room {
         }
     }
 
-    /// Returns the free bytes beyond a reserve. Each reserve has a margin for the next deltas.
+    /// Returns the free bytes beyond a reserve. Each reserve has a margin for the next deltas, except
+    /// on a full disk: workers wait then, and only a merge can end that.
     pub(crate) fn beyond(self, reserve: Reserve) -> u64 {
-        let limit = match reserve {
-            Reserve::ToServe => self.low_bytes,
-            Reserve::ToRun => self.low_bytes / EMPTY_DIVISOR,
+        let (limit, margin) = match reserve {
+            Reserve::ToServe => (self.low_bytes, self.low_bytes / 4),
+            Reserve::ToRun if self.free_space().full => (self.low_bytes / EMPTY_DIVISOR, 0),
+            Reserve::ToRun => (self.low_bytes / EMPTY_DIVISOR, self.low_bytes / 4),
         };
-        self.space
-            .free
-            .saturating_sub(limit + self.overlay_bytes.max(self.low_bytes / 4))
+        let kept = limit + self.overlay_bytes.max(margin);
+        self.space.free.saturating_sub(kept)
     }
 }

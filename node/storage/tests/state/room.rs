@@ -166,6 +166,34 @@ fn a_deletion_frees_a_disk_that_is_too_full_for_new_work() {
 }
 
 #[test]
+fn a_deletion_frees_a_full_disk_without_room_for_a_file_of_each_layer() {
+    // The second disk has less than a quarter of its reserve left.
+    for (kept_step, free) in [(2, 900_000), (900, 120_000)] {
+        let mut rig = Rig::new(options());
+        rig.disk.set_capacity(DISK_BYTES);
+        for first in (0..800).step_by(50) {
+            // The delta leaves no room for a merge.
+            rig.disk.leave_free(600_000);
+            mark(&rig, first..first + 50, Some(RECORD_BYTES));
+            rig.keeper.settle().unwrap();
+        }
+        assert_eq!(rig.manifest().layers.len(), 16);
+        rig.disk.leave_free(free);
+        let before = rig.disk_bytes();
+        let mut dead = deletions(0..800);
+        let mut numbers = 0..;
+        dead.retain(|_| numbers.next().unwrap() % kept_step != 0);
+        rig.apply(dead);
+        rig.mark();
+        let kept = all(&rig.store.view());
+        rig.keeper.settle().unwrap();
+        let freed = before.saturating_sub(rig.disk_bytes());
+        assert!(freed > 2_000_000, "{freed} bytes freed after {free}");
+        assert_eq!(all(&rig.store.view()), kept);
+    }
+}
+
+#[test]
 fn a_snapshot_without_room_is_refused_before_it_fills_the_disk() {
     let (mut source, target) = (filled(), Rig::new(small_options()));
     source.keeper.settle().unwrap();

@@ -18,8 +18,10 @@ fn files(dir: &Path, part: &str) -> Vec<PathBuf> {
 fn flip(path: &Path) {
     let file = std::fs::File::options().read(true).write(true).open(path);
     let (file, mut byte) = (file.unwrap(), [0]);
-    file.read_exact_at(&mut byte, 45).unwrap();
-    file.write_all_at(&[byte[0] ^ 4], 45).unwrap();
+    // The delta of a mark without changes is shorter.
+    let at = 45.min(file.metadata().unwrap().len() / 2);
+    file.read_exact_at(&mut byte, at).unwrap();
+    file.write_all_at(&[byte[0] ^ 4], at).unwrap();
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

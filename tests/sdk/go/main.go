@@ -57,7 +57,7 @@ func (p *program) complain(format string, args ...any) {
 
 func main() {
 	logger := slog.New(slog.NewTextHandler(os.Stderr, &slog.HandlerOptions{Level: slog.LevelWarn}))
-	programs := map[string]func(log.Logger) (string, error){"connect": connect, "dev-server": devServer, "nexus-peer": nexusPeer}
+	programs := map[string]func(log.Logger) (string, error){"connect": connect, "dev-server": devServer, "nexus-peer": nexusPeer, "moving": moving}
 	if len(os.Args) > 1 && programs[os.Args[1]] != nil {
 		report(programs[os.Args[1]](log.NewStructuredLogger(logger)))
 		return

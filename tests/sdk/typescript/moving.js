@@ -1,13 +1,14 @@
-// The TypeScript worker of tests/moving/waits.py. Usage: moving.js work|replay. The environment is
-// that of tests/moving/worker.py, and BUNDLE: a file that keeps the bundled workflow for later starts.
+// The TypeScript worker of tests/moving/waits.py. Usage: moving.js work|replay|bundle.
+// The environment is that of tests/moving/worker.py.
 'use strict';
+const crypto = require('node:crypto');
 const fs = require('node:fs');
 const path = require('node:path');
 const { CompleteAsyncError, Context } = require('@temporalio/activity');
 const { Client, Connection } = require('@temporalio/client');
 const { NativeConnection, Worker, bundleWorkflowCode } = require('@temporalio/worker');
 
-const { ADDRESS, NAMESPACE, TASK_QUEUE, LEDGER, CA_FILE, BUNDLE, QUERY } = process.env;
+const { ADDRESS, NAMESPACE, TASK_QUEUE, LEDGER, CA_FILE, QUERY } = process.env;
 
 const activities = {
   async note(label) {
@@ -34,12 +35,22 @@ const activities = {
   },
 };
 
-async function main(mode) {
-  if (!fs.existsSync(BUNDLE)) {
-    const { code } = await bundleWorkflowCode({ workflowsPath: path.join(__dirname, 'moving_workflows.ts') });
-    fs.writeFileSync(BUNDLE, code);
+// Bundles the workflow once for each version of its source: a busy machine needs half a minute for it.
+async function bundle() {
+  const [workflowsPath, lock] = ['moving_workflows.ts', 'package-lock.json'].map((name) => path.join(__dirname, name));
+  const hash = crypto.createHash('sha256').update(fs.readFileSync(workflowsPath)).update(fs.readFileSync(lock));
+  const codePath = path.join(__dirname, `moving-${hash.digest('hex').slice(0, 16)}.js`);
+  if (!fs.existsSync(codePath)) {
+    const draft = `${codePath}.${process.pid}`;
+    fs.writeFileSync(draft, (await bundleWorkflowCode({ workflowsPath })).code);
+    fs.renameSync(draft, codePath);
   }
-  const workflowBundle = { codePath: BUNDLE };
+  return { codePath };
+}
+
+async function main(mode) {
+  const workflowBundle = await bundle();
+  if (mode === 'bundle') return;
   const server = { address: ADDRESS, tls: CA_FILE ? { serverRootCACertificate: fs.readFileSync(CA_FILE) } : undefined };
   if (mode === 'replay') {
     const client = new Client({ connection: await Connection.connect(server), namespace: NAMESPACE });

@@ -10,6 +10,7 @@ mod jepsen;
 mod licences;
 mod lockstep;
 mod measured;
+mod moving;
 mod nextest;
 mod outside;
 mod page;
@@ -124,6 +125,8 @@ enum Command {
     CheckScripts,
     /// Check the files of `deploy/`, and run nodes as these files describe them
     CheckDeploy(dist::check::CheckArgs),
+    /// Move namespaces from Temporal and from Steadfast with `steadfast import`, on real processes
+    CheckMoving(moving::CheckArgs),
     /// Test the web page in headless Chromium, on three nodes
     CheckPage(page::CheckArgs),
 }
@@ -183,6 +186,7 @@ fn main() -> ExitCode {
         Command::CheckLicences => licences::check(),
         Command::CheckScripts => scripts::check(),
         Command::CheckDeploy(args) => dist::check::run(&args),
+        Command::CheckMoving(args) => moving::check(&args),
         Command::CheckPage(args) => page::check(&args),
     };
     match result {

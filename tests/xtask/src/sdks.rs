@@ -57,6 +57,7 @@ pub(crate) fn install() -> Result<(), String> {
         run(folder, &tsc, ["--noCheck", "--noResolve"])?;
     }
     // Once for all tests: on a busy machine, each worker would need up to a minute for this.
+    run(&typescript, "node", ["moving.js", "bundle"])?;
     let bundle = "require('@temporalio/worker')
         .bundleWorkflowCode({ workflowsPath: require.resolve('./out/workflows') })
         .then(({ code }) => require('node:fs').writeFileSync('out/bundle.js', code))";

@@ -1,9 +1,10 @@
 //! The options of `cargo xtask bench`, which choose one measurement.
 
 use super::{
-    against, costs, endurance, failover, flame, growth, lists, page, schedules, sdk, start_dev,
-    strace, targets, temporal,
+    against, cluster, costs, endurance, failover, flame, growth, lists, page, schedules, sdk,
+    start_dev, strace, targets, temporal,
 };
+use crate::moving;
 use std::path::PathBuf;
 
 #[derive(Debug, clap::Args)]
@@ -58,6 +59,12 @@ pub(crate) struct BenchArgs {
     /// Only measure the time to the first workflow of `server start-dev`, beside Temporal's
     #[arg(long, exclusive = true)]
     start_dev: bool,
+    /// Only measure `steadfast import`; `--import -- --help` lists the options for its sizes
+    #[arg(long, group = "measurement", conflicts_with = "quick")]
+    import: bool,
+    /// Options of --import
+    #[arg(last = true, value_name = "OPTIONS", requires = "import")]
+    import_options: Vec<String>,
     #[command(flatten)]
     growth: growth::GrowthArgs,
     /// Number of nodes for --growth (3), --lists (1) or --page (1)
@@ -91,6 +98,10 @@ pub(crate) fn run(args: &BenchArgs) -> Result<(), String> {
         _ if args.security => against::security(),
         _ if args.temporal => temporal::run(args.quick),
         _ if args.flame => flame::run(args.in_flight, workflows(8_000)),
+        _ if args.import => {
+            cluster::build()?;
+            moving::bench(&cluster::program(), &args.import_options)
+        }
         _ if args.costs => costs::run(),
         Some(other) if args.targets => targets::run(other, args.quick),
         Some(_) if args.quick => Err("--against takes --quick only with --targets".into()),

@@ -158,7 +158,9 @@ fn internal(services: bool) -> Result<(), Box<dyn Error>> {
     files.sort();
     let set = protox::compile(&files, ["internal"])?;
     let mut admin = set.clone();
-    admin.file.retain(|file| file.name() == "admin.proto");
+    admin
+        .file
+        .retain(|file| file.package() == "steadfast.admin.v1");
     for file in &mut admin.file {
         file.source_code_info = None;
     }

@@ -8,6 +8,7 @@ pub mod cluster;
 pub mod demo;
 pub mod dev;
 pub mod http_get;
+mod import;
 pub mod inspect;
 #[doc(hidden)]
 pub mod key;
@@ -118,6 +119,8 @@ enum Chosen {
     Restore(Both<restore::RestoreArgs, restore::MoreArgs>),
     /// Check that each file of a backup is whole
     VerifyBackup(backup::VerifyArgs),
+    /// Move a namespace from Temporal or another cluster, or import histories from files
+    Import(Box<import::ImportArgs>),
     /// Make the CAs, the certificates and an admin key for a cluster
     Certs(certs::CertsArgs),
     /// Create, list and revoke API keys
@@ -217,6 +220,7 @@ pub fn run_built_from(commit: &str, args: Vec<OsString>) -> ExitCode {
         Chosen::Backup(both) => backup::run_with(&both.args, &both.more),
         Chosen::Restore(both) => restore::run_with(&both.args, &both.more),
         Chosen::VerifyBackup(args) => backup::verify(&args),
+        Chosen::Import(args) => import::run(&args),
         Chosen::Certs(args) => certs::run(&args),
         Chosen::Key(args) => key::run(args),
         Chosen::TaskQueue(args) => task_queue::run(args),

@@ -58,6 +58,16 @@ impl<'set, 'tables> ActivityExecution<'set, 'tables> {
         }
     }
 
+    /// Takes a run that is not stored yet.
+    pub(crate) fn unlisted(set: &'set mut WriteSet<'tables>, run: ActivityRun) -> Self {
+        Self {
+            set,
+            run: Box::new(run),
+            listed_status: None,
+            renews_row: false,
+        }
+    }
+
     /// Loads a run for a change; `None` when it does not exist.
     pub(crate) fn load(
         set: &'set mut WriteSet<'tables>,
@@ -221,14 +231,12 @@ impl<'set, 'tables> ActivityExecution<'set, 'tables> {
         visibility::put_row(self.set, row, self.listed_status, &run.search_attributes)
     }
 
-    /// Deletes a closed run with all its records.
+    /// Deletes a run with all its records. It is closed, or the copy of an import.
     pub(crate) fn delete(self) -> Result<(), Fault> {
         let run = &self.run;
-        let Some(closed_at) = run.closed_at else {
-            unreachable!("only closed activities are deleted")
-        };
+
         let (reference, started_at) = (&run.run, run.scheduled_at);
-        let row = keys::visibility_key(reference, started_at, Some(closed_at));
+        let row = keys::visibility_key(reference, started_at, run.closed_at);
         quarantine::end_by_deletion(self.set, reference, &run.quarantined);
         visibility::delete_row(self.set, row, &run.search_attributes)?;
         // A quarantined activity may lack its attempts.
@@ -237,7 +245,10 @@ impl<'set, 'tables> ActivityExecution<'set, 'tables> {
             large_part::delete_holder(self.set, reference, &*attempts);
         }
         self.set.delete(keys::run_key(reference));
-        retention::withdraw(self.set, reference, closed_at)?;
+        if let Some(closed_at) = run.closed_at {
+            retention::withdraw(self.set, reference, closed_at)?;
+        }
+        crate::import::place::forget(self.set, reference, &run.run_id)?;
         let run = reference.clone();
         let closed = true;
         self.set.effects.push(Effect::RunChanged { run, closed });

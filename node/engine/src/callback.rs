@@ -18,6 +18,7 @@ pub(crate) mod call;
 mod completion;
 pub(crate) mod deletion;
 pub mod describe;
+pub(crate) mod imported;
 mod limits;
 
 pub use limits::CallbackLimits;

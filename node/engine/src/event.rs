@@ -1,5 +1,7 @@
 //! New history events, before they get an id.
 
+pub(crate) mod order;
+
 use crate::time::Timestamp;
 use steadfast_proto::temporal::common::v1::Link;
 use steadfast_proto::temporal::enums::v1::EventType;

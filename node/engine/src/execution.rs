@@ -16,6 +16,7 @@ mod outbox;
 mod close;
 mod external_payloads;
 mod find;
+pub(crate) mod imported;
 mod limits;
 mod links;
 mod next_run;

@@ -24,6 +24,7 @@ mod execution_counts;
 mod extension;
 pub mod fields;
 pub mod id;
+pub mod import;
 pub mod isolate;
 pub mod limits;
 pub mod mutation;

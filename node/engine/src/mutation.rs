@@ -29,6 +29,7 @@ pub(crate) mod fire_due;
 mod fire_schedule_on_low_disk;
 pub(crate) mod handler;
 mod id_policy;
+mod import;
 mod load_config_file;
 mod new_run;
 pub(crate) mod operate_activities;
@@ -407,6 +408,8 @@ pub enum Mutation {
         target: ExecutionTarget,
         event: Proto<history::WorkflowExecutionUnpausedEventAttributes>,
     },
+    /// One step of an import. See [`crate::import`].
+    Import(Proto<steadfast_proto::internal::admin::v1::ImportRequest>),
 }
 
 /// One step of a batch job.

@@ -180,7 +180,7 @@ pub(crate) fn add_search_attributes(
 
 /// Returns a type's name, and how many attributes of it a namespace may have (as on Temporal's SQL
 /// stores).
-fn type_and_limit(value_type: i32) -> (&'static str, usize) {
+pub(crate) fn type_and_limit(value_type: i32) -> (&'static str, usize) {
     match IndexedValueType::try_from(value_type) {
         Ok(IndexedValueType::Text) => ("Text", 3),
         Ok(IndexedValueType::Keyword) => ("Keyword", 10),

@@ -18,5 +18,6 @@ pub(crate) mod call;
 pub(crate) mod caller;
 pub(crate) mod describe;
 pub mod endpoint;
+pub(crate) mod imported;
 pub(crate) mod operation;
 pub(crate) mod stored;

@@ -45,6 +45,15 @@ impl<'set, 'tables> NexusExecution<'set, 'tables> {
         }
     }
 
+    /// Takes a run that is not stored yet.
+    pub(crate) fn unlisted(set: &'set mut WriteSet<'tables>, run: NexusRun) -> Self {
+        Self {
+            set,
+            run: Box::new(run),
+            listed_status: None,
+        }
+    }
+
     /// Loads a run for a change; `None` when it does not exist.
     pub(crate) fn load(
         set: &'set mut WriteSet<'tables>,
@@ -169,6 +178,7 @@ pub(crate) fn delete(set: &mut WriteSet<'_>, run: &RunRef) -> Result<(), Fault> 
     visibility::delete_row(set, row, &old.search_attributes)?;
     set.delete(keys::run_key(run));
     set.delete(keys::nexus_input_key(run));
+    crate::import::place::forget(set, run, &old.run_id)?;
     set.end_change(run);
     let (run, closed) = (run.clone(), true);
     set.effects.push(Effect::RunChanged { run, closed });

@@ -80,7 +80,7 @@ pub(crate) fn withdraw(set: &mut WriteSet<'_>, run: &RunRef, key: &[u8]) -> Resu
     Ok(())
 }
 
-fn needed_by_run(run: &Run) -> Vec<Needed> {
+pub(crate) fn needed_by_run(run: &Run) -> Vec<Needed> {
     let mut needed = Vec::new();
     let times = run.times;
     if times.run_expires_at != Timestamp(0) {

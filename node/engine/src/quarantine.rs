@@ -102,10 +102,14 @@ pub(crate) fn end_by_deletion(set: &mut WriteSet<'_>, run: &RunRef, reason: &str
     ends
 }
 
-/// Returns held records to their indexes until the budget is spent. Returns whether all are back.
-pub(crate) fn return_held(set: &mut WriteSet<'_>, run: &RunRef) -> Result<bool, Fault> {
-    let prefix = keys::held_key(run.number, &[]);
-    let (mut from, end) = (prefix.clone(), keys::prefix_end(&prefix));
+/// Returns the held records of these run numbers to their indexes, until the budget is spent. Returns
+/// whether all are back.
+pub(crate) fn return_held(
+    set: &mut WriteSet<'_>,
+    numbers: std::ops::Range<u64>,
+) -> Result<bool, Fault> {
+    let prefix = keys::held_key(numbers.start, &[]);
+    let (mut from, end) = (prefix.clone(), keys::held_key(numbers.end, &[]));
     // One at a time, because a message can have megabytes.
     while let Some((held, record)) = set.scan(&from, &end, 1, false)?.pop() {
         let key = held.slice(prefix.len()..);

@@ -61,7 +61,7 @@ pub(crate) fn one(set: &mut WriteSet<'_>, run: &RunRef, from: Key) -> Result<(),
         quarantine::add_to_index(set, run);
         return Ok(());
     }
-    let rest = if !quarantine::return_held(set, run)? {
+    let rest = if !quarantine::return_held(set, run.number..run.number + 1)? {
         Some(from)
     } else if run.kind == ExecutionKind::Schedule {
         schedule::repair(set, run)?;

@@ -100,6 +100,8 @@ pub enum Reply {
         /// False if the run existed before.
         started: bool,
     },
+    /// A step of an import.
+    Imported(steadfast_proto::internal::admin::v1::ImportOutcome),
 }
 
 /// A deterministic refusal of a request. `node/server/src/api/status.rs` maps each to a gRPC code

@@ -88,8 +88,12 @@ impl OpenRuns {
         tables: &dyn Tables,
         after: NamespaceNumber,
     ) -> Result<bool, Fault> {
-        let next = namespace::page(tables, after, 1)?;
-        let next = next.first().map(|namespace| namespace.number);
+        let mut next = namespace::page(tables, after, 1)?.pop();
+        // The claims of a held import are those of its source, and none of its work is in the indexes.
+        while let Some(held) = next.as_ref().filter(|found| found.is_held()) {
+            next = namespace::page(tables, held.number, 1)?.pop();
+        }
+        let next = next.map(|namespace| namespace.number);
         // At the end, the last namespace stays set, so that further calls return nothing, too.
         self.namespace = next.or(self.namespace);
         Ok(next.is_some())

@@ -58,6 +58,7 @@ fn is_long(tables: &dyn Tables, due: &Due) -> Result<bool, Fault> {
         due.kind,
         DueKind::NamespaceDeletion { .. }
             | DueKind::SearchIndex
+            | DueKind::Import(_)
             | DueKind::Repair { .. }
             | DueKind::RepairAll { .. }
             | DueKind::RouteTasks(_)

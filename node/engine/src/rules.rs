@@ -196,6 +196,7 @@ rules! {
         "New options change the scheduled time of a workflow's activity that is paused in its back-off.";
     ReservedNamesInCommands 4
         "A child or continue-as-new cannot name a task queue that begins with `/_sys/`, which no worker can poll. No command changes the search attributes of deployments.";
+    Imports 4 "Namespaces and executions can be imported.";
 }
 
 impl Meta {

@@ -8,6 +8,7 @@
 mod definition;
 mod due_times;
 mod ended;
+pub(crate) mod imported;
 mod overlap;
 mod patch;
 mod repair;

@@ -170,6 +170,8 @@ impl Schema {
             Mutation::RecordCallOutcome { outcome, .. } => outcome.strip(self),
             Mutation::CompleteNexusOperation { completion, .. } => completion.strip(self),
             Mutation::ChangeDeployment { change, .. } => change.strip(self),
+            // It holds the messages as bytes, and `WriteSet::decode` drops their unknown fields.
+            Mutation::Import(_) => {}
             without_messages!() => {}
         }
         known

@@ -17,6 +17,7 @@ mod due;
 mod execution_count;
 mod external;
 mod history;
+mod import;
 mod key;
 pub mod large_part;
 mod limits_in_force;
@@ -56,6 +57,7 @@ pub use due::{Due, DueKind};
 pub use execution_count::Shown;
 pub use external::{External, ExternalKind};
 pub use history::{BranchUse, BufferedEvent, HistoryBatch};
+pub use import::{Import, ImportWork, ImportedRun};
 pub use key::{Key, QUEUE_PREFIXES, grouping, run_prefix};
 pub use meta::{Config, Limits, Meta};
 pub use namespace::{EarlierRetention, Namespace, NamespaceFields};
@@ -108,6 +110,7 @@ pub mod keys {
         branch_use_key, branch_use_prefix, buffered_key, buffered_prefix, history_key,
         history_prefix,
     };
+    pub use super::import::{import_key, import_part_key, import_parts_prefix, imported_run_key};
     pub use super::key::{
         execution_prefix, executions_prefix, indexes_prefix, is_run_key, key_after, prefix_end,
         run_number_of_key, run_prefix_of_key,
@@ -273,6 +276,10 @@ pub enum Record {
     LargePart(Bytes),
     /// A queue's routing has changed, and the scan with this `sequence_end` has not begun yet.
     RoutingChange(u64),
+    /// The import of a namespace.
+    Import(Box<Import>),
+    /// The number of an imported run, by its run id.
+    ImportedRun(ImportedRun),
 }
 
 impl Record {
@@ -311,6 +318,8 @@ impl Record {
             | Self::NexusInput(_)
             | Self::LargePart(_)
             | Self::RoutingChange(_)
+            | Self::Import(_)
+            | Self::ImportedRun(_)
             | Self::Schedule(_)
             | Self::ScheduleProgress(_)
             | Self::BatchJob(_)

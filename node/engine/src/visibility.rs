@@ -21,6 +21,16 @@ const TAGS_MAX: usize = 32;
 const ROWS_MAX: usize = 128;
 pub(crate) type SearchAttributes = BTreeMap<String, Proto<Payload>>;
 
+/// Returns described search attributes as a record holds them.
+pub(crate) fn stored_form(
+    described: Option<&steadfast_proto::temporal::common::v1::SearchAttributes>,
+) -> SearchAttributes {
+    let fields = described.into_iter().flat_map(|it| &it.indexed_fields);
+    fields
+        .map(|(name, value)| (name.clone(), Proto::detached(value)))
+        .collect()
+}
+
 /// Writes the row of an execution that is new, has changed its status, or has closed. `before` is the
 /// status in the row so far; `None` if the execution is new.
 pub(crate) fn put_row(

@@ -81,6 +81,7 @@ calls! { OperatorServiceClient in operator:
 calls! { WorkflowServiceClient in wire:
     get_cluster_info(GetClusterInfoRequest) -> GetClusterInfoResponse;
     list_namespaces(ListNamespacesRequest) -> ListNamespacesResponse;
+    describe_namespace(DescribeNamespaceRequest) -> DescribeNamespaceResponse;
     list_workflow_executions(ListWorkflowExecutionsRequest) -> ListWorkflowExecutionsResponse;
     count_workflow_executions(CountWorkflowExecutionsRequest) -> CountWorkflowExecutionsResponse;
     describe_workflow_execution(DescribeWorkflowExecutionRequest)

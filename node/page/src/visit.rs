@@ -21,6 +21,8 @@ use tonic::{Code, Status};
 const NAMESPACES_SEEN: i32 = 100;
 const DEFAULT_NAMESPACE: &str = "default";
 const SYSTEM_NAMESPACE: &str = "temporal-system";
+/// The key in the data of a namespace that is being imported.
+const IMPORT_NOTE: &str = "steadfast.import";
 /// These pages show the whole cluster, are small, and must open without a leader or a turn.
 const WITHOUT_NAMESPACE: [&str; 6] = [
     "/",
@@ -40,6 +42,8 @@ pub(crate) struct Visit {
     /// Can be empty on the pages of the whole cluster.
     pub(crate) namespace: String,
     pub(crate) now: Now,
+    /// Says that the namespace is being imported.
+    pub(crate) import_note: Option<String>,
     _turn: Option<OwnedSemaphorePermit>,
 }
 
@@ -63,7 +67,7 @@ impl FromRequest<Arc<Site>> for Visit {
             Err(status) => return Err(refuse(status)),
         }
         let mut namespace = address.query.get("namespace").to_owned();
-        let (mut form, mut turn) = (Fields::default(), None);
+        let (mut form, mut turn, mut import_note) = (Fields::default(), None, None);
         if !WITHOUT_NAMESPACE.contains(&&*address.path) {
             // A slow sender must not hold a turn. Its bytes count in the room until it has one.
             let received = receive(site, body).await.map_err(refuse)?;
@@ -72,6 +76,7 @@ impl FromRequest<Arc<Site>> for Visit {
             if namespace.is_empty() {
                 namespace = first_namespace(&api).await;
             }
+            import_note = read_import_note(&api, &namespace).await;
         }
         Ok(Self {
             now: Now((site.options.now_ms)()),
@@ -80,6 +85,7 @@ impl FromRequest<Arc<Site>> for Visit {
             address,
             form,
             namespace,
+            import_note,
             _turn: turn,
         })
     }
@@ -185,4 +191,14 @@ async fn first_namespace(api: &Api) -> String {
     let names = namespace_names(api).await.unwrap_or_default();
     let first = names.into_iter().next();
     first.unwrap_or_else(|| DEFAULT_NAMESPACE.to_owned())
+}
+
+async fn read_import_note(api: &Api, namespace: &str) -> Option<String> {
+    let request = wire::DescribeNamespaceRequest {
+        namespace: namespace.to_owned(),
+        ..Default::default()
+    };
+    // If this call fails, the view's own call will fail too, and show the reason.
+    let described = api.within(SIDE_LIMIT).describe_namespace(request).await;
+    described.ok()?.namespace_info?.data.remove(IMPORT_NOTE)
 }

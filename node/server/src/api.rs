@@ -22,6 +22,7 @@ mod deployment;
 mod execution;
 mod health;
 mod history;
+mod import;
 mod message;
 mod namespace;
 mod nexus_endpoint;
@@ -131,6 +132,13 @@ pub async fn serve(
 #[must_use]
 pub fn services(shard: Shard) -> impl WorkflowService + OperatorService + Clone {
     Handlers(Arc::new(Api::new(shard)))
+}
+
+/// As [`services`], for encoded requests, and with the AdminService.
+#[doc(hidden)]
+pub fn encoded_services(shard: Shard, raft: steadfast_raft::RaftNode) -> tonic::service::Routes {
+    let admin = crate::node::admin::NodeAdmin::new(String::new(), shard.clone(), raft);
+    services::handlers(&Arc::new(Api::new(shard)), Arc::new(admin))
 }
 
 /// The state that all handlers share.
@@ -264,12 +272,13 @@ impl Api {
 
     /// Refuses the bytes of a request with too many elements, or with an id that is too long.
     pub(crate) fn check_size(&self, method: &str, request: &[u8]) -> Result<(), Status> {
-        let id_bytes_max = || {
-            let limit = self.limits().unwrap_or_default().id_length_max;
-            usize::try_from(limit).unwrap_or(usize::MAX)
-        };
-        oversize::check(method, request, &id_bytes_max)
+        oversize::check(method, request, &|| self.id_bytes_max())
             .map_err(|why| status::invalid(why.to_string()))
+    }
+
+    fn id_bytes_max(&self) -> usize {
+        let limit = self.limits().unwrap_or_default().id_length_max;
+        usize::try_from(limit).unwrap_or(usize::MAX)
     }
 
     /// Returns a view that contains everything that was acknowledged before the call.

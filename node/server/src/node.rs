@@ -1,6 +1,6 @@
 //! A node: its parts, the order in which they start, and the order in which they stop.
 
-mod admin;
+pub(crate) mod admin;
 mod backup;
 mod begin;
 mod embedded;

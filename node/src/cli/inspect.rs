@@ -281,6 +281,8 @@ fn record_kind(record: &Record) -> &'static str {
         Record::QueueVersions(_) => "queue_versions",
         Record::PinnedRun(_) => "pinned_run",
         Record::RoutingChange(_) => "routing_change",
+        Record::Import(_) => "import",
+        Record::ImportedRun(_) => "imported_run",
         Record::ApiKey(_) => "api_key",
         Record::NexusEndpoint(_) => "nexus_endpoint",
         Record::NexusEndpointName(_) => "nexus_endpoint_name",

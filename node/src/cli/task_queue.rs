@@ -163,13 +163,13 @@ fn row(queue: &TaskQueueSummary) -> [String; 5] {
 }
 
 /// Quotes and escapes a text that could move the cursor, or that does not look like one word.
-fn printable(text: &str) -> String {
+pub(super) fn printable(text: &str) -> String {
     let quoted = format!("{text:?}");
     let is_plain = quoted.len() == text.len() + 2 && !text.is_empty() && !text.contains(' ');
     if is_plain { text.to_owned() } else { quoted }
 }
 
-fn age(ms: u64) -> String {
+pub(super) fn age(ms: u64) -> String {
     match ms / 1_000 {
         seconds @ ..120 => format!("{seconds} s"),
         seconds @ ..7_200 => format!("{} min", seconds / 60),

@@ -98,7 +98,7 @@ impl<'request> Opening<'request> {
         let now = set.now;
         let start_delay = Span::from_proto(request.start_delay.as_ref());
         let execution_at = now.after(start_delay);
-        let run = Box::new(ActivityRun {
+        let run = ActivityRun {
             run: RunRef {
                 namespace: self.namespace,
                 id: request.activity_id.clone(),
@@ -119,13 +119,8 @@ impl<'request> Opening<'request> {
             state_transitions: 0,
             end_request: None,
             quarantined: String::new(),
-        });
-        let mut execution = ActivityExecution {
-            set,
-            run,
-            listed_status: None,
-            renews_row: false,
         };
+        let mut execution = ActivityExecution::unlisted(set, run);
         // The time-outs begin after the start delay.
         let mut pending = activity::new_activity(ONLY_ACTIVITY, self.scheduled, execution_at);
         if self.has_callbacks {

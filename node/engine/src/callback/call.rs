@@ -79,7 +79,7 @@ fn end_attempt(
 }
 
 /// Joins the messages of a failure and its causes.
-fn text_of(failure: &Failure) -> String {
+pub(super) fn text_of(failure: &Failure) -> String {
     let chain = std::iter::successors(Some(failure), |failure| failure.cause.as_deref());
     let mut parts = Vec::new();
     for failure in chain {

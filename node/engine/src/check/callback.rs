@@ -6,7 +6,7 @@ use crate::callback::{self, call_of};
 use crate::id::RunRef;
 use crate::outgoing::{CallKind, Destination, ReadyCall};
 use crate::reply::Fault;
-use crate::tables::{CallbackState, CallbackTotals, Key, Tables, keys};
+use crate::tables::{CallbackState, CallbackTotals, Key, Tables};
 use crate::time::Timestamp;
 use prost::Message;
 
@@ -19,10 +19,7 @@ pub(super) fn check(
     report: &mut Report,
 ) -> Result<(), Fault> {
     let name = |number| format!("{}/{}: callback {number}", run.id, run.number);
-    let is_indexed = |key: Key| -> Result<bool, Fault> {
-        let held = keys::held_key(run.number, &key);
-        Ok(tables.get(&key)?.is_some() || tables.get(&held)?.is_some())
-    };
+    let is_indexed = |key: Key| super::pending::is_indexed(tables, run, &key);
     let (mut count, mut bytes, mut untried) = (0, 0, 0);
     for found in callback::all(tables, run)? {
         count += 1;

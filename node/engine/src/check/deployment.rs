@@ -18,15 +18,19 @@ pub(super) fn check(tables: &dyn Tables, report: &mut Report) -> Result<(), Faul
         }
     })?;
     let mut due: BTreeMap<NamespaceNumber, BTreeSet<Key>> = BTreeMap::new();
-    for_each(tables, &keys::due_prefix(), |key, record| {
-        if let Record::Due(item) = record
-            && matches!(item.kind, DueKind::Drainage(_))
-        {
-            due.entry(item.run.namespace)
-                .or_default()
-                .insert(key.clone());
-        }
-    })?;
+    // An import holds due items. The key of a held one ends with its own.
+    let held = keys::held_key(0, &[]).len();
+    for (prefix, skipped) in [(keys::due_prefix(), 0), (keys::held_prefix(), held)] {
+        for_each(tables, &prefix, |key, record| {
+            if let Record::Due(item) = record
+                && matches!(item.kind, DueKind::Drainage(_))
+            {
+                due.entry(item.run.namespace)
+                    .or_default()
+                    .insert(key.slice(skipped..));
+            }
+        })?;
+    }
     for namespace in namespaces {
         let due = due.remove(&namespace).unwrap_or_default();
         check_namespace(tables, namespace, &due, report)?;

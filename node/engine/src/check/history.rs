@@ -2,12 +2,10 @@
 
 use super::{Report, for_each};
 use crate::causes;
-use crate::event::Attributes;
-use crate::execution::nexus::ended_operation;
+use crate::event::order::{OpenItems, may_be_buffered};
 use crate::read;
 use crate::reply::Fault;
 use crate::tables::{Record, Run, Tables, keys};
-use std::collections::BTreeMap;
 use steadfast_proto::temporal::enums::v1::EventType;
 use steadfast_proto::temporal::history::v1::{History, HistoryEvent};
 
@@ -67,7 +65,11 @@ pub(super) fn check(tables: &dyn Tables, run: &Run, report: &mut Report) -> Resu
 /// time of the start, but may be written later.
 fn check_times(events: &[HistoryEvent], name: &impl Fn() -> String, report: &mut Report) {
     let mut last = (0, 0);
-    for event in events {
+    // Events with other task ids were imported. They have the times of the source's clocks.
+    for event in events
+        .iter()
+        .filter(|event| event.task_id == event.event_id)
+    {
         if matches!(
             event.event_type(),
             EventType::ActivityTaskStarted | EventType::NexusOperationStarted
@@ -86,40 +88,6 @@ fn check_times(events: &[HistoryEvent], name: &impl Fn() -> String, report: &mut
         });
         last = last.max(at);
     }
-}
-
-/// Returns whether the event may have been buffered: then it can follow events with a later time.
-fn may_be_buffered(event: &HistoryEvent) -> bool {
-    matches!(
-        event.event_type(),
-        EventType::StartChildWorkflowExecutionFailed
-            | EventType::ChildWorkflowExecutionStarted
-            | EventType::ChildWorkflowExecutionCompleted
-            | EventType::ChildWorkflowExecutionFailed
-            | EventType::ChildWorkflowExecutionCanceled
-            | EventType::ChildWorkflowExecutionTimedOut
-            | EventType::ChildWorkflowExecutionTerminated
-            | EventType::SignalExternalWorkflowExecutionFailed
-            | EventType::ExternalWorkflowExecutionSignaled
-            | EventType::RequestCancelExternalWorkflowExecutionFailed
-            | EventType::ExternalWorkflowExecutionCancelRequested
-            | EventType::ActivityTaskCompleted
-            | EventType::ActivityTaskFailed
-            | EventType::ActivityTaskTimedOut
-            | EventType::ActivityTaskCanceled
-            | EventType::WorkflowExecutionSignaled
-            | EventType::WorkflowExecutionCancelRequested
-            | EventType::WorkflowExecutionOptionsUpdated
-            | EventType::WorkflowExecutionPaused
-            | EventType::WorkflowExecutionUnpaused
-            | EventType::TimerFired
-            | EventType::NexusOperationCompleted
-            | EventType::NexusOperationFailed
-            | EventType::NexusOperationCanceled
-            | EventType::NexusOperationTimedOut
-            | EventType::NexusOperationCancelRequestCompleted
-            | EventType::NexusOperationCancelRequestFailed
-    )
 }
 
 /// A closed run must end with its closing event. An open run without a workflow task must have no event
@@ -161,148 +129,4 @@ fn is_command_event(event: &HistoryEvent) -> bool {
             | EventType::WorkflowExecutionUpdateCompleted
             | EventType::WorkflowExecutionOptionsUpdated
     )
-}
-
-/// Tasks, activities, timers and updates that are open at a point of the history.
-#[derive(Debug, Default)]
-struct OpenItems {
-    /// Scheduled or initiated event id, with the started event id (0 before the start).
-    scheduled: BTreeMap<i64, i64>,
-    timers: BTreeMap<i64, String>,
-    /// Accepted updates, by event id.
-    updates: BTreeMap<i64, String>,
-}
-
-impl OpenItems {
-    /// Adds an event and returns whether it fits the events before it.
-    fn add(&mut self, event: &HistoryEvent) -> bool {
-        let id = event.event_id;
-        match event.attributes.as_ref() {
-            Some(
-                Attributes::WorkflowTaskScheduledEventAttributes(_)
-                | Attributes::ActivityTaskScheduledEventAttributes(_),
-            ) => self.scheduled.insert(id, 0).is_none(),
-            Some(Attributes::WorkflowTaskStartedEventAttributes(event)) => {
-                self.start(event.scheduled_event_id, id)
-            }
-            Some(Attributes::ActivityTaskStartedEventAttributes(event)) => {
-                self.start(event.scheduled_event_id, id)
-            }
-            Some(Attributes::WorkflowTaskCompletedEventAttributes(event)) => {
-                self.end(event.scheduled_event_id, event.started_event_id)
-            }
-            Some(Attributes::WorkflowTaskFailedEventAttributes(event)) => {
-                self.end(event.scheduled_event_id, event.started_event_id)
-            }
-            Some(Attributes::WorkflowTaskTimedOutEventAttributes(event)) => {
-                self.end(event.scheduled_event_id, event.started_event_id)
-            }
-            Some(Attributes::ActivityTaskCompletedEventAttributes(event)) => {
-                self.end(event.scheduled_event_id, event.started_event_id)
-            }
-            Some(Attributes::ActivityTaskFailedEventAttributes(event)) => {
-                self.end(event.scheduled_event_id, event.started_event_id)
-            }
-            Some(Attributes::ActivityTaskTimedOutEventAttributes(event)) => {
-                self.end(event.scheduled_event_id, event.started_event_id)
-            }
-            Some(Attributes::ActivityTaskCanceledEventAttributes(event)) => {
-                self.end(event.scheduled_event_id, event.started_event_id)
-            }
-            Some(Attributes::TimerStartedEventAttributes(event)) => {
-                self.timers.insert(id, event.timer_id.clone()).is_none()
-            }
-            Some(Attributes::TimerFiredEventAttributes(event)) => {
-                self.timers.remove(&event.started_event_id).as_ref() == Some(&event.timer_id)
-            }
-            Some(Attributes::TimerCanceledEventAttributes(event)) => {
-                self.timers.remove(&event.started_event_id).as_ref() == Some(&event.timer_id)
-            }
-            Some(Attributes::WorkflowExecutionUpdateAcceptedEventAttributes(event)) => {
-                let update_id = event.protocol_instance_id.clone();
-                self.updates.insert(id, update_id).is_none()
-            }
-            Some(Attributes::WorkflowExecutionUpdateCompletedEventAttributes(event)) => {
-                let update_id = event.meta.as_ref().map(|meta| &meta.update_id);
-                self.updates.remove(&event.accepted_event_id).as_ref() == update_id
-            }
-            Some(other) => self.add_external(id, other),
-            None => false,
-        }
-    }
-
-    /// As `add`, for children and for signals and cancel requests to other workflows.
-    fn add_external(&mut self, id: i64, event: &Attributes) -> bool {
-        match event {
-            Attributes::StartChildWorkflowExecutionInitiatedEventAttributes(_)
-            | Attributes::SignalExternalWorkflowExecutionInitiatedEventAttributes(_)
-            | Attributes::RequestCancelExternalWorkflowExecutionInitiatedEventAttributes(_) => {
-                self.scheduled.insert(id, 0).is_none()
-            }
-            Attributes::ChildWorkflowExecutionStartedEventAttributes(event) => {
-                self.start(event.initiated_event_id, id)
-            }
-            Attributes::StartChildWorkflowExecutionFailedEventAttributes(event) => {
-                self.end(event.initiated_event_id, 0)
-            }
-            Attributes::ChildWorkflowExecutionCompletedEventAttributes(event) => {
-                self.end(event.initiated_event_id, event.started_event_id)
-            }
-            Attributes::ChildWorkflowExecutionFailedEventAttributes(event) => {
-                self.end(event.initiated_event_id, event.started_event_id)
-            }
-            Attributes::ChildWorkflowExecutionCanceledEventAttributes(event) => {
-                self.end(event.initiated_event_id, event.started_event_id)
-            }
-            Attributes::ChildWorkflowExecutionTimedOutEventAttributes(event) => {
-                self.end(event.initiated_event_id, event.started_event_id)
-            }
-            Attributes::ChildWorkflowExecutionTerminatedEventAttributes(event) => {
-                self.end(event.initiated_event_id, event.started_event_id)
-            }
-            Attributes::SignalExternalWorkflowExecutionFailedEventAttributes(event) => {
-                self.end(event.initiated_event_id, 0)
-            }
-            Attributes::ExternalWorkflowExecutionSignaledEventAttributes(event) => {
-                self.end(event.initiated_event_id, 0)
-            }
-            Attributes::RequestCancelExternalWorkflowExecutionFailedEventAttributes(event) => {
-                self.end(event.initiated_event_id, 0)
-            }
-            Attributes::ExternalWorkflowExecutionCancelRequestedEventAttributes(event) => {
-                self.end(event.initiated_event_id, 0)
-            }
-            other => self.add_nexus(id, other),
-        }
-    }
-
-    /// As `add`, for Nexus operations: each starts at most once, and ends once.
-    fn add_nexus(&mut self, id: i64, event: &Attributes) -> bool {
-        match event {
-            Attributes::NexusOperationScheduledEventAttributes(_) => {
-                self.scheduled.insert(id, 0).is_none()
-            }
-            Attributes::NexusOperationStartedEventAttributes(event) => {
-                self.start(event.scheduled_event_id, id)
-            }
-            Attributes::NexusOperationCancelRequestedEventAttributes(event) => {
-                self.scheduled.contains_key(&event.scheduled_event_id)
-            }
-            other => ended_operation(other).is_none_or(|id| self.scheduled.remove(&id).is_some()),
-        }
-    }
-
-    fn start(&mut self, scheduled: i64, started: i64) -> bool {
-        match self.scheduled.get_mut(&scheduled) {
-            Some(slot) if *slot == 0 => {
-                *slot = started;
-                true
-            }
-            Some(_) | None => false,
-        }
-    }
-
-    fn end(&mut self, scheduled: i64, started: i64) -> bool {
-        self.scheduled.remove(&scheduled) == Some(started)
-    }
 }

@@ -160,6 +160,7 @@ fn is_due_item_current(
         | DueKind::ScheduledWorkflowClosed { .. }
         | DueKind::NamespaceDeletion { .. }
         | DueKind::SearchIndex
+        | DueKind::Import(_)
         | DueKind::RouteTasks(_)
         | DueKind::Drainage(_)
         | DueKind::RepairAll { .. } => false,

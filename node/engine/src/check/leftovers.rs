@@ -13,6 +13,12 @@ pub(super) fn check(tables: &dyn Tables, report: &mut Report) -> Result<(), Faul
     let exists = |run: &RunRef| Ok::<_, Fault>(tables.get(&keys::run_key(run))?.is_some());
     // The deletion of a run removes its entries slice by slice.
     let has_records = |run: &RunRef| Ok::<_, Fault>(first_key(tables, &run_prefix(run))?.is_some());
+    let mut numbers = BTreeSet::new();
+    super::for_each(tables, &keys::lists_prefix(), |_, record| {
+        if let Record::Visibility(row) = record {
+            numbers.insert(row.run.number);
+        }
+    })?;
     let mut deletions = BTreeSet::new();
     for found in Records::under(tables, &keys::indexes_prefix()) {
         let (key, record) = found?;
@@ -32,6 +38,8 @@ pub(super) fn check(tables: &dyn Tables, report: &mut Report) -> Result<(), Faul
             }
         } else if let Record::QueueTask(task) = &*record {
             has_records(&task.run)?
+        } else if let Record::ImportedRun(imported) = &*record {
+            numbers.contains(&imported.number)
         } else if let Record::PinnedRun(run) | Record::Quarantine(run) = &*record {
             exists(run)?
         } else {

@@ -53,7 +53,8 @@ pub(super) fn check_operation(
         ReadyCall { destination, call }.key()
     });
     for key in items.chain(call) {
-        let is_there = tables.get(&key)?.is_some() || is_being_repaired(tables, run)?;
+        let is_there =
+            super::pending::is_indexed(tables, run, &key)? || is_being_repaired(tables, run)?;
         report.require(is_there, || {
             format!("{} lacks a due item or its call", name())
         });

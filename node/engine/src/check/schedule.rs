@@ -26,7 +26,8 @@ pub(super) fn check(
         return Ok(());
     };
     let progress = stored.progress();
-    if !schedule.quarantined.is_empty() {
+    if !schedule.quarantined.is_empty() || super::pending::is_being_repaired(tables, &schedule.run)?
+    {
         return Ok(());
     }
     if let Some(at) = progress.due_at {

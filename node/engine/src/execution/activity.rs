@@ -32,6 +32,7 @@ pub(crate) mod table {
 
 mod ending;
 mod events;
+pub(crate) mod imported;
 pub(crate) mod operate;
 pub(crate) mod options;
 mod queueing;

@@ -30,7 +30,10 @@ impl Execution<'_, '_> {
     /// As [`Execution::buffer`], with a separate event time.
     pub(super) fn buffer_at(&mut self, event: NewEvent, at: Timestamp) {
         self.make_speculative_ordinary();
-        let event = event.into_event(0, at);
+        self.buffer_event(event.into_event(0, at));
+    }
+
+    pub(super) fn buffer_event(&mut self, event: HistoryEvent) {
         let key = keys::buffered_key(&self.run.run, self.run.next_buffered);
         if let Some(index) = &mut self.buffer_index {
             index.add(&key, &event);

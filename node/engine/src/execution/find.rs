@@ -15,7 +15,7 @@ pub(crate) const ALREADY_COMPLETED: &str = "workflow execution already completed
 /// Returns a copy of a namespace by name, for calls on its executions.
 ///
 /// # Errors
-/// Refused when it is unknown or deleted.
+/// Refused when it is unknown, deleted or being imported.
 pub fn namespace_of(set: &WriteSet<'_>, name: &str) -> Result<Namespace, Stop> {
     Ok(Namespace::clone(&*find_namespace(set, name)?))
 }
@@ -29,6 +29,9 @@ pub(crate) fn find_namespace(set: &WriteSet<'_>, name: &str) -> Result<StoredNam
     if namespace.state == i32::from(NamespaceState::Deleted) {
         let (namespace, state) = (name.to_owned(), namespace.state);
         return Err(Refusal::NamespaceInvalidState { namespace, state }.into());
+    }
+    if namespace.is_importing() {
+        return Err(Refusal::FailedPrecondition(namespace.importing_text()).into());
     }
     Ok(namespace)
 }

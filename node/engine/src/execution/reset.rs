@@ -7,7 +7,7 @@
 mod nexus;
 mod others;
 mod reapply;
-mod replay;
+pub(super) mod replay;
 
 pub(crate) use reapply::ReapplyFilter;
 
@@ -249,7 +249,7 @@ impl<'set, 'tables> Execution<'set, 'tables> {
         Ok(())
     }
 
-    fn restore_timers(&mut self, timers: replay::Timers) -> Result<(), Stop> {
+    pub(super) fn restore_timers(&mut self, timers: replay::Timers) -> Result<(), Stop> {
         for (started_event_id, (timer_id, fire_at)) in timers {
             if self.set.is_full() {
                 return Err(reset_too_large());

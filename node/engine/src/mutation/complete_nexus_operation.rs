@@ -24,6 +24,10 @@ impl Handler for CompleteNexusOperation<'_> {
         let Some((run, found)) = find_by_token(set, self.token)? else {
             return Err(Refusal::NotFound("operation not found".to_owned()).into());
         };
+        let namespace = crate::execution::namespace_by_number(set, run.namespace)?;
+        if namespace.is_importing() {
+            return Err(Refusal::FailedPrecondition(namespace.importing_text()).into());
+        }
         if quarantine::contains(set, &run)? {
             let text = "the caller of the operation is quarantined".to_owned();
             return Err(Refusal::Quarantined(text).into());

@@ -2,10 +2,10 @@
 
 use super::handler::{Handler, Source};
 use crate::id::uuid_text;
-use crate::nexus::endpoint::{self, ENDPOINTS_MAX};
-use crate::reply::{Refusal, Reply, Stop};
+use crate::nexus::endpoint;
+use crate::reply::{Reply, Stop};
 use crate::rules::Rule;
-use crate::tables::{Tables, WriteSet, keys};
+use crate::tables::WriteSet;
 use steadfast_proto::temporal::nexus::v1::EndpointSpec;
 
 pub(super) struct CreateNexusEndpoint<'a>(pub(super) &'a EndpointSpec);
@@ -15,14 +15,7 @@ impl Handler for CreateNexusEndpoint<'_> {
 
     fn apply(&self, set: &mut WriteSet<'_>) -> Result<Reply, Stop> {
         set.require(Rule::Nexus, "a Nexus endpoint")?;
-        let names = keys::nexus_endpoint_name_key("");
-        let stored = set.keys(&names, &keys::prefix_end(&names), ENDPOINTS_MAX, false)?;
-        if stored.len() == ENDPOINTS_MAX {
-            let text = format!(
-                "a cluster can have at most {ENDPOINTS_MAX} Nexus endpoints; delete one first"
-            );
-            return Err(Refusal::FailedPrecondition(text).into());
-        }
+        endpoint::check_room(set)?;
         let id = uuid_text(&set.draw());
         endpoint::store(set, (&id, 1), self.0, "creating")
     }

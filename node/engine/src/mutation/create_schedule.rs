@@ -97,7 +97,7 @@ fn already_registered(schedule_id: &str) -> Refusal {
 }
 
 /// Returns a memo as schedules store it.
-pub(super) fn stored_memo(
+pub(crate) fn stored_memo(
     set: &WriteSet<'_>,
     memo: Option<&Memo>,
 ) -> BTreeMap<String, Proto<Payload>> {

@@ -23,29 +23,44 @@ impl Handler for DeleteNamespace<'_> {
 
     fn apply(&self, set: &mut WriteSet<'_>) -> Result<Reply, Stop> {
         let Self { number, delay } = *self;
-        let Some(mut found) = set.namespace(*number)? else {
+        let Some(found) = set.namespace(*number)? else {
             return Err(Refusal::NamespaceNotFound(String::new()).into());
         };
         if found.name == namespace::SYSTEM_NAMESPACE {
             let text = "unable to delete system namespace".to_owned();
             return Err(Refusal::FailedPrecondition(text).into());
         }
-        if found.state != i32::from(NamespaceState::Deleted) || !found.name.contains("-deleted-") {
-            endpoint::check_not_a_target(set, *number)?;
-            let name = name_of_deleted(set, &found)?;
-            set.delete(keys::namespace_name_key(&found.name));
-            set.put(
-                keys::namespace_name_key(&name),
-                Record::NamespaceName(number.0),
-            );
-            found.name = name;
-            found.state = NamespaceState::Deleted.into();
+        if found.is_importing() && !found.is_deleted() {
+            return Err(Refusal::FailedPrecondition(found.importing_text()).into());
         }
-        let name = found.name.clone();
-        namespace::write(set, found);
-        namespace::deletion::begin(set, *number, set.now.after(*delay));
-        Ok(Reply::NamespaceDeleted { name })
+        Ok(Reply::NamespaceDeleted {
+            name: delete(set, found, *delay)?,
+        })
     }
+}
+
+/// Begins the deletion, and returns the new name.
+pub(crate) fn delete(
+    set: &mut WriteSet<'_>,
+    mut found: Namespace,
+    delay: Span,
+) -> Result<String, Stop> {
+    let number = found.number;
+    if !found.is_deleted() || !found.name.contains("-deleted-") {
+        endpoint::check_not_a_target(set, number)?;
+        let name = name_of_deleted(set, &found)?;
+        set.delete(keys::namespace_name_key(&found.name));
+        set.put(
+            keys::namespace_name_key(&name),
+            Record::NamespaceName(number.0),
+        );
+        found.name = name;
+        found.state = NamespaceState::Deleted.into();
+    }
+    let name = found.name.clone();
+    namespace::write(set, found);
+    namespace::deletion::begin(set, number, set.now.after(delay));
+    Ok(name)
 }
 
 fn name_of_deleted(set: &WriteSet<'_>, namespace: &Namespace) -> Result<String, Stop> {

@@ -82,6 +82,7 @@ fn delete_run(set: &mut WriteSet<'_>, run: &RunRef) -> Result<bool, Fault> {
         }
         quarantine::end_by_deletion(set, run, &record.quarantined);
         delete_visibility_row(set, &record)?;
+        crate::import::place::forget(set, run, &record.run_id)?;
         set.delete(keys::run_key(run));
         callback::deletion::delete_all(set, run, record.added.callbacks)?;
         release_branches(set, &record)?;

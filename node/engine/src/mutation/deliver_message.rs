@@ -12,7 +12,10 @@ mod start_child;
 use super::handler::{Handler, Source};
 use super::target;
 use crate::execution::Execution;
+use crate::execution::child;
+use crate::id::NamespaceNumber;
 use crate::id::{QueueKey, RunRef, TaskKind};
+use crate::import::hold::hold_message;
 use crate::quarantine;
 use crate::read::{self, StoredRun};
 use crate::reply::{Fault, Refusal, Reply, Stop};
@@ -36,6 +39,11 @@ impl Handler for DeliverMessage<'_> {
             Some(other) => return Err(wrong_record(other).into()),
             None => return Err(Refusal::NotFound("the message was delivered".to_owned()).into()),
         };
+        if let Some(to) = other_namespace(set, &message)?
+            && hold_message(set, to, &key, || Record::Message(message.clone()))?
+        {
+            return Ok(Reply::Done);
+        }
         if set.follows(Rule::QuarantineRelease) {
             if let Some(run) = find_quarantined(set, &message)? {
                 quarantine::hold(set, &run, key, Record::Message(message));
@@ -111,6 +119,29 @@ impl Handler for DeliverMessage<'_> {
         }
         Ok(target::next_queue(find_addressee(tables, &message.body)?))
     }
+}
+
+/// Returns the namespace to which a message goes, unless that is its sender's.
+fn other_namespace(
+    set: &WriteSet<'_>,
+    message: &Message,
+) -> Result<Option<NamespaceNumber>, Fault> {
+    let to = match &message.body {
+        MessageBody::StartChild(start) => Some(start.namespace),
+        MessageBody::ChildStarted { parent, .. }
+        | MessageBody::StartChildFailed { parent, .. }
+        | MessageBody::ChildClosed { parent, .. } => Some(parent.namespace),
+        MessageBody::ExternalResult { to, .. } => Some(to.namespace),
+        MessageBody::ParentClosed { namespace, .. } => Some(*namespace),
+        MessageBody::SignalExternal(signal) => Some(signal.target.namespace),
+        MessageBody::RequestCancelExternal(request) => Some(request.target.namespace),
+        MessageBody::FindChild { .. } => {
+            child::load(set, &message.source, message.initiated_event_id)?
+                .map(|child| child.namespace)
+        }
+        MessageBody::CloseChildren { .. } => None,
+    };
+    Ok(to.filter(|to| *to != message.source.namespace))
 }
 
 /// Returns the existing run that a message names.

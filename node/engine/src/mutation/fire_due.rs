@@ -66,6 +66,8 @@ impl FireDue<'_> {
             deployment::check_drainage(set, due.run.namespace, version)?;
         } else if due.kind == DueKind::SearchIndex {
             visibility::continue_index(set)?;
+        } else if let DueKind::Import(work) = due.kind {
+            crate::import::fire(set, &due.run, work)?;
         } else if let DueKind::RouteTasks(tasks) = due.kind {
             routing::backlog::route(set, tasks)?;
         } else if let DueKind::Repair { from } = due.kind {
@@ -142,6 +144,7 @@ impl Handler for FireDue<'_> {
             | DueKind::Drainage(_)
             | DueKind::CallRetry { .. }
             | DueKind::Repair { .. }
+            | DueKind::Import(_)
             | DueKind::RepairAll { .. } => Ok(Vec::new()),
         }
     }
@@ -216,6 +219,7 @@ fn fire(mut execution: Execution<'_, '_>, key: &Key, due: Due) -> Result<(), Fau
         | DueKind::CallRetry { .. }
         | DueKind::Repair { .. }
         | DueKind::NexusTimeout { .. }
+        | DueKind::Import(_)
         | DueKind::RepairAll { .. } => Ok(()),
     }
 }

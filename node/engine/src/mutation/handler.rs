@@ -185,4 +185,5 @@ handlers! {
     delete_nexus_operation_execution::DeleteNexusOperationExecution(request)
     pause_workflow_execution::PauseWorkflowExecution { target, event }
     unpause_workflow_execution::UnpauseWorkflowExecution { target, event }
+    import::Import(request)
 }

@@ -247,7 +247,7 @@ fn complete(
         execution.set_sticky(sticky_queue(request).filter(|_| is_same));
         0
     } else {
-        let Some(task) = execution.end_completed_task() else {
+        let Some(task) = execution.end_completed_task(&request.identity) else {
             return Err(task_not_found().into());
         };
         let completed_event_id = execution.add_event(completed_attributes(&task, request, worker));

@@ -135,3 +135,23 @@ fn limit(update: &RateLimitUpdate, identity: &str, now: Timestamp) -> RateLimitC
         }),
     }
 }
+
+/// Refuses the configuration of another cluster if no request could set it here.
+pub(crate) fn check_imported(config: &TaskQueueConfig, kind: i32) -> Result<(), Refusal> {
+    let update = |limit: &Option<RateLimitConfig>| {
+        limit.as_ref().map(|limit| RateLimitUpdate {
+            rate_limit: limit.rate_limit,
+            reason: String::new(),
+        })
+    };
+    let request = UpdateTaskQueueConfigRequest {
+        task_queue_type: kind,
+        update_queue_rate_limit: update(&config.queue_rate_limit)
+            .filter(|it| it.rate_limit.is_some()),
+        update_fairness_key_rate_limit_default: update(&config.fairness_keys_rate_limit_default)
+            .filter(|it| it.rate_limit.is_some()),
+        set_fairness_weight_overrides: config.fairness_weight_overrides.clone(),
+        ..Default::default()
+    };
+    changed(TaskQueueConfig::default(), &request, Timestamp(0)).map(drop)
+}

@@ -8,10 +8,12 @@ use crate::batch;
 use crate::callback;
 use crate::execution::{Execution, HISTORY_SERVICE};
 use crate::id::{ExecutionKind, NamespaceNumber, RunRef};
+use crate::import;
 use crate::mutation::delete_workflow_execution::{delete_first_slice, waits_for_children};
 use crate::read;
 use crate::reply::Fault;
 use crate::rules::Rule;
+use crate::tables::Namespace;
 use crate::tables::{DueKind, Record, Records, Tables, WriteSet, keys, wrong_record};
 use crate::time::{Span, Timestamp};
 use steadfast_proto::temporal::enums::v1::NamespaceState;
@@ -53,14 +55,17 @@ pub(crate) fn fire(
     if namespace.state != i32::from(NamespaceState::Deleted) {
         return Ok(());
     }
-    let next = if delete_executions(set, number)? {
+    let next = if delete_executions(set, &namespace)? {
         Some(set.now)
     } else if set.follows(Rule::ReadsArePaid) && has_executions(set, number)? {
         // The step may have paused before an open execution, which still needs its queue entries.
         Some(set.now.after(PAUSE))
     } else if delete_queues(set, number)? {
         Some(set.now)
-    } else if has_executions(set, number)? || sends_messages(set, number)? {
+    } else if has_executions(set, number)?
+        || sends_messages(set, number)?
+        || import::hold::has_held(set, number)?
+    {
         Some(set.now.after(PAUSE))
     } else if set.now < delete_after {
         Some(delete_after)
@@ -77,6 +82,9 @@ pub(crate) fn fire(
     }
     set.delete(keys::namespace_name_key(&namespace.name));
     set.delete(keys::namespace_key(number));
+    if namespace.has_imports() {
+        set.delete(keys::import_key(number));
+    }
     Ok(())
 }
 
@@ -89,15 +97,18 @@ const KINDS: [ExecutionKind; 5] = [
 ];
 
 /// Deletes the first executions of the lists. Returns whether it deleted any.
-fn delete_executions(set: &mut WriteSet<'_>, namespace: NamespaceNumber) -> Result<bool, Fault> {
+fn delete_executions(set: &mut WriteSet<'_>, namespace: &Namespace) -> Result<bool, Fault> {
     let mut deleted = false;
     for kind in KINDS {
-        let prefix = keys::visibility_prefix(kind, namespace);
+        let prefix = keys::visibility_prefix(kind, namespace.number);
         for (_, record) in set.scan_prefix(&prefix, EXECUTIONS_MAX, false)? {
             let Record::Visibility(row) = &*record else {
                 return Err(wrong_record(&record));
             };
-            deleted |= delete_execution(set, &row.run)?;
+            deleted |= match namespace.is_held() {
+                true => import::place::discard(set, &row.run).map(|()| true)?,
+                false => delete_execution(set, &row.run)?,
+            };
             if set.written() >= RECORDS_MAX || deleted && set.must_pause() {
                 return Ok(true);
             }
@@ -168,10 +179,16 @@ fn waits_for_callbacks(set: &mut WriteSet<'_>, run: &RunRef) -> Result<bool, Fau
         && (callback::deletion::is_delayed(set, run)? || callback::deletion::delay(set, run)?))
 }
 
-fn has_executions(set: &WriteSet<'_>, namespace: NamespaceNumber) -> Result<bool, Fault> {
+pub(crate) fn has_executions(
+    tables: &dyn Tables,
+    namespace: NamespaceNumber,
+) -> Result<bool, Fault> {
     for kind in KINDS {
         let prefix = keys::visibility_prefix(kind, namespace);
-        if !set.scan_prefix(&prefix, 1, false)?.is_empty() {
+        if !tables
+            .scan(&prefix, &keys::prefix_end(&prefix), 1, false)?
+            .is_empty()
+        {
             return Ok(true);
         }
     }

@@ -118,6 +118,18 @@ pub(crate) fn target_namespace(
     Err(Refusal::FailedPrecondition(text).into())
 }
 
+/// Refuses one more endpoint if the cluster has all that it can have.
+pub(crate) fn check_room(set: &WriteSet<'_>) -> Result<(), Stop> {
+    let names = nexus_endpoint_name_key("");
+    let stored = set.keys(&names, &prefix_end(&names), ENDPOINTS_MAX, false)?;
+    if stored.len() == ENDPOINTS_MAX {
+        let text =
+            format!("a cluster can have at most {ENDPOINTS_MAX} Nexus endpoints; delete one first");
+        return Err(Refusal::FailedPrecondition(text).into());
+    }
+    Ok(())
+}
+
 /// Stores a version of an endpoint, whose name must be free. `verb` is for the refusal.
 pub(crate) fn store(
     set: &mut WriteSet<'_>,

@@ -92,7 +92,7 @@ impl<'request> Opening<'request> {
             let record = Record::NexusInput(Proto::detached(input));
             set.put(keys::nexus_input_key(&reference), record);
         }
-        let run = Box::new(NexusRun {
+        let run = NexusRun {
             run: reference,
             run_id: run_id.clone(),
             status: NexusOperationExecutionStatus::Running.into(),
@@ -107,12 +107,8 @@ impl<'request> Opening<'request> {
             cancel_request: None,
             terminate_request_id: String::new(),
             quarantined: String::new(),
-        });
-        let mut execution = NexusExecution {
-            set,
-            run,
-            listed_status: None,
         };
+        let mut execution = NexusExecution::unlisted(set, run);
         operation::schedule(&mut execution, self.operation)?;
         execution.finish()?;
         Ok(run_id)

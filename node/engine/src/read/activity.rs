@@ -2,7 +2,7 @@
 
 use super::target::{self, StoredActivity};
 use crate::activity_execution::ONLY_ACTIVITY;
-use crate::id::{ExecutionKind, NamespaceNumber, RunRef, run_number};
+use crate::id::{ExecutionKind, NamespaceNumber, RunRef};
 use crate::quarantine;
 use crate::reply::{Fault, Refusal};
 use crate::tables::keys::run_key;
@@ -70,12 +70,14 @@ pub fn resolve_activity(
     activity_id: &str,
     run_id: &str,
 ) -> Result<Result<StoredActivityRun, Refusal>, Fault> {
-    let found = match run_number(run_id) {
-        Some(number) if activity_id.len() <= usize::from(u16::MAX) => {
-            activity_run(tables, &reference(namespace, activity_id, number))?
-                .filter(|run| run.run_id.eq_ignore_ascii_case(run_id))
-        }
-        Some(_) => None,
+    let found = match target::locate(
+        tables,
+        ExecutionKind::Activity,
+        namespace,
+        activity_id,
+        run_id,
+    )? {
+        Some((run, _)) => activity_run(tables, &run)?,
         None if run_id.is_empty() => newest_activity_run(tables, namespace, activity_id)?,
         None => None,
     };
@@ -86,15 +88,6 @@ pub fn resolve_activity(
 #[must_use]
 pub fn activity_not_found(activity_id: &str) -> Refusal {
     Refusal::NotFound(format!("activity not found for ID: {activity_id}"))
-}
-
-fn reference(namespace: NamespaceNumber, activity_id: &str, number: u64) -> RunRef {
-    RunRef {
-        namespace,
-        id: activity_id.to_owned(),
-        number,
-        kind: ExecutionKind::Activity,
-    }
 }
 
 /// The attempts of a standalone activity.

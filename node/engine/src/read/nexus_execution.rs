@@ -1,7 +1,7 @@
 //! Standalone Nexus operations, as their callers see them.
 
 use super::{namespace, target};
-use crate::id::{ExecutionKind, NamespaceNumber, RunRef, run_number};
+use crate::id::{ExecutionKind, NamespaceNumber, RunRef};
 use crate::nexus::{describe, stored};
 use crate::quarantine;
 use crate::reply::{Fault, Refusal};
@@ -53,21 +53,16 @@ pub fn resolve(
     run_id: &str,
 ) -> Result<Result<StoredNexusRun, Refusal>, Fault> {
     let kind = ExecutionKind::NexusOperation;
-    let reference = match run_number(run_id) {
-        Some(number) if operation_id.len() <= usize::from(u16::MAX) => Some(RunRef {
-            namespace,
-            id: operation_id.to_owned(),
-            number,
-            kind,
-        }),
+    let reference = match target::locate(tables, kind, namespace, operation_id, run_id)? {
+        Some((run, _)) => Some(run),
         None if run_id.is_empty() => {
             let mut newest_first = target::runs(tables, kind, namespace, operation_id);
             newest_first.next().transpose()?
         }
-        Some(_) | None => None,
+        None => None,
     };
     let found = reference.map_or(Ok(None), |run| find(tables, &run))?;
-    let found = found.filter(|run| run_id.is_empty() || run.run_id.eq_ignore_ascii_case(run_id));
+
     Ok(found.ok_or_else(|| not_found(operation_id)))
 }
 

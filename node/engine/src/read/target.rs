@@ -1,6 +1,7 @@
 //! Finds the run that a request names.
 
 use super::namespace::meta;
+use crate::id::uuid_bytes;
 use crate::id::{ExecutionKind, NamespaceNumber, RunRef, run_number};
 use crate::reply::{Fault, Refusal};
 use crate::rules::Rule;
@@ -8,6 +9,7 @@ use crate::tables::keys::{
     activity_by_id_key, activity_key, execution_prefix, prefix_end, run_key, run_number_of_key,
 };
 use crate::tables::{Activity, Record, Run, Tables, run_prefix};
+use crate::tables::{ImportedRun, keys::imported_run_key, wrong_record};
 use std::ops::Deref;
 use std::sync::Arc;
 
@@ -113,16 +115,85 @@ pub fn resolve(
         let current = current_run(tables, namespace, workflow_id)?;
         return Ok(current.ok_or_else(|| workflow_not_found(workflow_id)));
     }
-    let found = match run_number(run_id) {
-        Some(number) if workflow_id.len() <= usize::from(u16::MAX) => {
-            let workflow_id = workflow_id.to_owned();
-            run(tables, &RunRef::workflow(namespace, workflow_id, number))?
-        }
-        Some(_) | None => None,
+    let found = locate(
+        tables,
+        ExecutionKind::Workflow,
+        namespace,
+        workflow_id,
+        run_id,
+    )?;
+    let found = found
+        .map(|(_, record)| StoredRun::new(record))
+        .transpose()?;
+    Ok(found.ok_or_else(|| run_not_found(workflow_id, run_id)))
+}
+
+/// Finds a run of any kind by its run id, and returns its own record. The id holds the run's number,
+/// unless the run was imported.
+pub(crate) fn locate(
+    tables: &dyn Tables,
+    kind: ExecutionKind,
+    namespace: NamespaceNumber,
+    id: &str,
+    run_id: &str,
+) -> Result<Option<(RunRef, Arc<Record>)>, Fault> {
+    // Longer ids fit into no key.
+    let (Some(uuid), Some(number), true) = (
+        uuid_bytes(run_id),
+        run_number(run_id),
+        id.len() <= usize::from(u16::MAX),
+    ) else {
+        return Ok(None);
     };
+    let with_number = |number| {
+        let run = RunRef {
+            namespace,
+            id: id.to_owned(),
+            number,
+            kind,
+        };
+        let record = tables.get(&run_key(&run))?;
+        let is_named = |record: &Arc<Record>| match &**record {
+            Record::Run(run) => run.run_id.eq_ignore_ascii_case(run_id),
+            Record::ActivityRun(run) => run.run_id.eq_ignore_ascii_case(run_id),
+            Record::NexusRun(run) => run.run_id.eq_ignore_ascii_case(run_id),
+            // The caller reports a record of another family.
+            _ => true,
+        };
+        Ok::<_, Fault>(record.filter(is_named).map(|record| (run, record)))
+    };
+    if let Some(found) = with_number(number)? {
+        return Ok(Some(found));
+    }
+    let imported = imported_run(tables, &imported_run_key(kind, namespace, id, &uuid))?;
+    imported.map_or(Ok(None), |imported| with_number(imported.number))
+}
+
+/// Returns the number of a workflow's run. For a deleted run, it is the number that its id holds.
+pub(crate) fn number_of(
+    tables: &dyn Tables,
+    namespace: NamespaceNumber,
+    workflow_id: &str,
+    run_id: &str,
+) -> Result<Option<u64>, Fault> {
+    let found = locate(
+        tables,
+        ExecutionKind::Workflow,
+        namespace,
+        workflow_id,
+        run_id,
+    )?;
     Ok(found
-        .filter(|run| run.run_id.eq_ignore_ascii_case(run_id))
-        .ok_or_else(|| run_not_found(workflow_id, run_id)))
+        .map(|(run, _)| run.number)
+        .or_else(|| run_number(run_id)))
+}
+
+pub(crate) fn imported_run(tables: &dyn Tables, key: &[u8]) -> Result<Option<ImportedRun>, Fault> {
+    match tables.get(key)?.as_deref() {
+        Some(Record::ImportedRun(imported)) => Ok(Some(imported.clone())),
+        Some(other) => Err(wrong_record(other)),
+        None => Ok(None),
+    }
 }
 
 /// The newest run of a workflow id.

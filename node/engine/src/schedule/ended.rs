@@ -68,7 +68,7 @@ impl OpenSchedule<'_, '_> {
     }
 
     /// Returns the status of a closed run, and its last event.
-    fn read_end(&self, run: &RunRef) -> Result<(Status, Option<Attributes>), Fault> {
+    pub(super) fn read_end(&self, run: &RunRef) -> Result<(Status, Option<Attributes>), Fault> {
         let Some(run) = self.set.run(run)? else {
             return Ok((Status::Terminated, None));
         };

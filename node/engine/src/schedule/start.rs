@@ -21,7 +21,7 @@ use steadfast_proto::temporal::history::v1::WorkflowExecutionCancelRequestedEven
 use steadfast_proto::temporal::workflowservice::v1::StartWorkflowExecutionRequest;
 
 /// Limits the actions that a description shows.
-const RECENT_MAX: usize = 10;
+pub(super) const RECENT_MAX: usize = 10;
 const CANCELED: &str = "cancelled by schedule overlap policy";
 const TERMINATED: &str = "terminated by schedule overlap policy";
 

@@ -1,5 +1,6 @@
 //! The index of due times: timers, time-outs, retries and retention, in one order.
 
+use super::ImportWork;
 use super::key::{INDEXES, Key, KeyWriter, index_family, run_prefix};
 use super::ready_call::call_kind_byte;
 use crate::deployment::VersionId;
@@ -22,11 +23,19 @@ pub enum DueKind {
         attempt: i32,
     },
     /// Schedule-to-close time-out.
-    ActivityScheduleToClose { scheduled_event_id: i64 },
+    ActivityScheduleToClose {
+        scheduled_event_id: i64,
+    },
     /// Start-to-close time-out.
-    ActivityStartToClose { scheduled_event_id: i64, claim: u64 },
+    ActivityStartToClose {
+        scheduled_event_id: i64,
+        claim: u64,
+    },
     /// Heartbeat time-out. Heartbeats don't move the item. It is moved when it comes due.
-    ActivityHeartbeat { scheduled_event_id: i64, claim: u64 },
+    ActivityHeartbeat {
+        scheduled_event_id: i64,
+        claim: u64,
+    },
     /// The next attempt begins.
     ActivityRetry {
         scheduled_event_id: i64,
@@ -68,9 +77,13 @@ pub enum DueKind {
     /// Executions of older rules are missing in the search index. The item belongs to no run.
     SearchIndex,
     /// The repair of an execution continues at this key of its records.
-    Repair { from: Key },
+    Repair {
+        from: Key,
+    },
     /// The repair of all executions continues at this key of the lists. The item belongs to no run.
-    RepairAll { from: Key },
+    RepairAll {
+        from: Key,
+    },
     /// The next attempt of an outgoing call begins.
     CallRetry {
         kind: CallKind,
@@ -81,11 +94,16 @@ pub enum DueKind {
     /// The next check of a draining version. The item belongs to no run.
     Drainage(VersionId),
     /// The next time-out of a Nexus operation.
-    NexusTimeout { scheduled_event_id: i64 },
+    NexusTimeout {
+        scheduled_event_id: i64,
+    },
     /// Tasks of a queue move to the lists of their new versions. The item belongs to no run.
     RouteTasks(UnroutedTasks),
     /// The run's activities from this key on move to the lists of their new versions.
-    RouteActivities { from: Key },
+    RouteActivities {
+        from: Key,
+    },
+    Import(ImportWork),
 }
 
 impl DueKind {
@@ -171,6 +189,9 @@ pub fn due_key(at: Timestamp, run: &RunRef, kind: &DueKind) -> Key {
             .raw(&tasks.from)
             .raw(&tasks.end),
         DueKind::RouteActivities { from } => writer.byte(26).raw(from),
+        DueKind::Import(ImportWork::Release) => writer.byte(50),
+        DueKind::Import(ImportWork::Schedule) => writer.byte(51),
+        DueKind::Import(ImportWork::DropParts { upload }) => writer.byte(52).u64(*upload),
         DueKind::Drainage(version) => writer
             .byte(30)
             .text(&version.deployment)

@@ -53,6 +53,9 @@ pub(crate) mod index_family {
     pub(crate) const NEXUS_ENDPOINT_NAME: u8 = 18;
     pub(crate) const READY_CALL: u8 = 19;
     pub(crate) const ROUTING_CHANGE: u8 = 20;
+    pub(crate) const IMPORT: u8 = 21;
+    pub(crate) const IMPORTED_RUN: u8 = 22;
+    pub(crate) const IMPORT_PART: u8 = 23;
 }
 
 #[derive(Debug)]

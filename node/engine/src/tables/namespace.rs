@@ -5,6 +5,8 @@ use crate::id::NamespaceNumber;
 use crate::time::{Span, Timestamp};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
+use steadfast_proto::internal::admin::v1::ImportState;
+use steadfast_proto::temporal::enums::v1::NamespaceState;
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Namespace {
@@ -32,12 +34,20 @@ pub struct Namespace {
     pub added: NamespaceFields,
 }
 
+impl Namespace {
+    pub(crate) fn is_deleted(&self) -> bool {
+        self.state == i32::from(NamespaceState::Deleted)
+    }
+}
+
 /// Fields of a namespace that came after the first release. Tags must never be reused.
 #[derive(Clone, PartialEq, Eq, prost::Message)]
 pub struct NamespaceFields {
     /// The retentions whose due items may still exist, oldest first.
     #[prost(message, repeated, tag = "1")]
     pub earlier_retentions: Vec<EarlierRetention>,
+    #[prost(enumeration = "ImportState", tag = "2")]
+    pub import: i32,
 }
 
 /// A retention that another one has replaced.

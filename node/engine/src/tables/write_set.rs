@@ -260,6 +260,19 @@ impl<'tables> WriteSet<'tables> {
         self.change(key, None);
     }
 
+    /// Forgets this mutation's change of a key.
+    pub(crate) fn take_back(&mut self, key: &[u8]) {
+        self.changes.remove(key);
+    }
+
+    /// Makes a change that happened at another time, in another cluster.
+    pub(crate) fn as_of<T>(&mut self, at: Timestamp, change: impl FnOnce(&mut Self) -> T) -> T {
+        let now = std::mem::replace(&mut self.now, at);
+        let result = change(self);
+        self.now = now;
+        result
+    }
+
     /// Adds an item to the index of due times.
     pub(crate) fn add_due(&mut self, at: Timestamp, run: RunRef, kind: DueKind) {
         let key = keys::due_key(at, &run, &kind);

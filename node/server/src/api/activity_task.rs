@@ -273,7 +273,7 @@ async fn by_token(
     namespace: &str,
 ) -> Result<ActivityTarget, Status> {
     let fence = api.namespace_fence(namespace).await?;
-    match token::read_task(&std::mem::take(token), &api.shard.view())? {
+    match token::read_own_or_imported_task(&std::mem::take(token), &api.shard.view(), fence.0)? {
         AnyTask::Task(
             token @ TaskToken {
                 kind: TaskKind::Activity,

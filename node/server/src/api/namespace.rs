@@ -8,6 +8,7 @@ use crate::readers::Lane;
 use crate::shard::Class;
 use prost::Message;
 use steadfast_engine::id::NamespaceNumber;
+use steadfast_engine::import;
 use steadfast_engine::read::{describe, namespace};
 use steadfast_engine::rules::Rule;
 use steadfast_engine::tables::{Limits, Meta, Namespace};
@@ -238,6 +239,9 @@ fn description(
     config.workflow_execution_retention_ttl = Some(described.retention.to_proto());
     config.bad_binaries.get_or_insert_default();
     let mut info = describe::namespace_info(described);
+    let note = import::read::note(tables, described).map_err(|fault| convert_fault(&fault))?;
+    info.data
+        .extend(note.map(|note| (import::NOTE_KEY.to_owned(), note)));
     let meta = namespace::meta(tables).map_err(|fault| convert_fault(&fault))?;
     let allows_pause =
         namespace::allows_pause(tables, &described.name).map_err(|fault| convert_fault(&fault))?;

@@ -117,7 +117,7 @@ async fn store(api: &Api, mutation: Mutation) -> Result<Endpoint, Status> {
 }
 
 /// Refuses a request with all its problems in one message.
-fn refuse(problems: impl IntoIterator<Item = String>) -> Result<(), Status> {
+pub(super) fn refuse(problems: impl IntoIterator<Item = String>) -> Result<(), Status> {
     let problems: Vec<String> = problems.into_iter().collect();
     match problems.is_empty() {
         true => Ok(()),
@@ -135,7 +135,7 @@ fn id_problem(id: &str) -> Option<String> {
     Some(format!("malformed endpoint ID: {why:?}"))
 }
 
-fn spec_problems(api: &Api, spec: &EndpointSpec) -> Result<Vec<String>, Status> {
+pub(super) fn spec_problems(api: &Api, spec: &EndpointSpec) -> Result<Vec<String>, Status> {
     let limits = namespace::nexus_limits(&api.shard.view(), "");
     let limits = limits.map_err(|fault| convert_fault(&fault))?;
     let mut problems = Vec::from_iter(name_problem(&spec.name, &limits));

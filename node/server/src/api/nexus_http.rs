@@ -15,6 +15,7 @@ use crate::shard::{Class, Unavailable, View};
 use prost::Message as _;
 use std::time::Duration;
 use steadfast_engine::id::{NamespaceNumber, QueueKey, TaskKind};
+use steadfast_engine::import::callback_token;
 use steadfast_engine::nexus::endpoint;
 use steadfast_engine::outgoing::{CALLBACK_TOKEN_HEADER, CallbackToken};
 use steadfast_engine::read::namespace;
@@ -50,7 +51,10 @@ pub(super) fn route(api: &Api, request: &[u8]) -> Route {
             let id = format!("{}/{}", operation.service, operation.name);
             (found.and_then(|endpoint| endpoint.namespace), id)
         }
-        None => match call.message().as_ref().and_then(token_of) {
+        None => match call
+            .message()
+            .and_then(|message| token_of(&view, &message).ok()?)
+        {
             Some(token) => (Some(token.run.namespace), token.run.id),
             None => (None, String::new()),
         },
@@ -68,8 +72,8 @@ pub(super) fn route(api: &Api, request: &[u8]) -> Route {
     }
 }
 
-fn token_of(message: &Message) -> Option<CallbackToken> {
-    CallbackToken::from_text(message.header(CALLBACK_TOKEN_HEADER))
+fn token_of(view: &View, message: &Message) -> Result<Option<CallbackToken>, Fault> {
+    callback_token(view, message.header(CALLBACK_TOKEN_HEADER))
 }
 
 fn to_status(fault: Fault) -> Status {
@@ -181,8 +185,11 @@ async fn dispatch(api: &Api, room: &Room, request: Request<HttpCall>) -> Result<
 async fn complete(api: &Api, room: &Room, request: Request<HttpCall>) -> Result<Answer, Status> {
     api.require_rule(Rule::Nexus)?;
     let message = message_of(request.get_ref())?;
-    let token = token_of(&message).ok_or_else(|| invalid("invalid callback token"))?;
-    let owner = namespace::by_number(&api.read().await?, token.run.namespace);
+    let view = api.read().await?;
+    let token = token_of(&view, &message).map_err(to_status)?;
+    let token = token.ok_or_else(|| invalid("invalid callback token"))?;
+    let owner = namespace::by_number(&view, token.run.namespace);
+    drop(view);
     if owner.map_err(to_status)?.is_none() {
         return Err(not_found("operation not found"));
     }

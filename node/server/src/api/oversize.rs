@@ -67,6 +67,27 @@ pub(super) fn check(
     request: &[u8],
     id_bytes_max: &dyn Fn() -> usize,
 ) -> Result<(), Oversize> {
+    check_shape(SHAPES.requests.get(method), request, id_bytes_max)
+}
+
+/// As [`check`], for the message with this full name.
+pub(super) fn check_message(
+    name: &str,
+    message: &[u8],
+    id_bytes_max: &dyn Fn() -> usize,
+) -> Result<(), Oversize> {
+    check_shape(
+        SHAPES.by_name.get(&format!(".{name}")),
+        message,
+        id_bytes_max,
+    )
+}
+
+fn check_shape(
+    shape: Option<&usize>,
+    request: &[u8],
+    id_bytes_max: &dyn Fn() -> usize,
+) -> Result<(), Oversize> {
     if request.len() <= SMALL_BYTES {
         return Ok(());
     }
@@ -74,7 +95,7 @@ pub(super) fn check(
         parts: 0,
         id_bytes_max,
     };
-    let shape = SHAPES.requests.get(method);
+
     shape.map_or(Ok(()), |shape| walk.message(*shape, request, 0))
 }
 

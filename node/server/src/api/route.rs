@@ -11,6 +11,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::LazyLock;
 use steadfast_engine::fields::next_field;
 use steadfast_engine::id::NamespaceNumber;
+use steadfast_engine::import::ForeignTask;
 use steadfast_proto::{ADMIN_DESCRIPTORS, TEMPORAL_DESCRIPTORS};
 
 /// The fields that may hold the id. The first one that is set counts, because an activity of a
@@ -162,6 +163,9 @@ impl Reach {
             };
         };
         let token = find(request, &fields.task_token);
+        let foreign = token
+            .and_then(ForeignTask::of_temporal)
+            .and_then(|task| task.namespace_id);
         let token = token.and_then(|token| token::read_any_task(token).ok());
         let number = token.map(|(task, _)| match task {
             AnyTask::Task(task) => Hidden::Number(task.run.namespace),
@@ -171,7 +175,7 @@ impl Reach {
         let mut paths = fields.other_namespaces.iter();
         let is_read = paths.all(|path| find_all(request, path, &mut others).is_some());
         Self {
-            hidden: number.or(id.map(|id| Hidden::Id(id.to_owned()))),
+            hidden: number.or(foreign.or(id.map(str::to_owned)).map(Hidden::Id)),
             others: is_read.then_some(others),
         }
     }
@@ -196,9 +200,10 @@ fn find_all(mut message: &[u8], path: &[u32], found: &mut BTreeSet<String>) -> O
 }
 
 fn id_of_task(token: &[u8]) -> Option<String> {
-    match token::read_any_task(token).ok()? {
-        (AnyTask::Task(task), _) => Some(task.run.id),
-        (AnyTask::Direct(_), _) => None,
+    match token::read_any_task(token) {
+        Ok((AnyTask::Task(task), _)) => Some(task.run.id),
+        Ok((AnyTask::Direct(_), _)) => None,
+        Err(_) => ForeignTask::of_temporal(token).map(|task| task.token.run.id),
     }
 }
 

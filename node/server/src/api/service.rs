@@ -4,6 +4,7 @@
 
 use super::admin::AdminApi;
 use super::deployment::version;
+use super::import;
 use super::rpc::{Kind, Rpc, Service, answered, rpcs};
 use super::unimplemented::{DEPLOYMENTS, VERSION_RULES, VERSION_SETS, denied, namespaced, plain};
 use super::{
@@ -206,6 +207,9 @@ rpcs! { ADMIN = Admin, AdminService for AdminApi in own, Response::new;
     get_api_key(GetApiKeyRequest) -> GetApiKeyResponse: Local, Peer = api_key::get_api_key;
     list_task_queues(ListTaskQueuesRequest) -> ListTaskQueuesResponse: List, Reader = task_queue_list::list_task_queues;
     overview(OverviewRequest) -> OverviewResponse: Local, SystemReader = admin::overview;
+    import(ImportRequest) -> ImportResponse: Write, SystemAdmin, Imports = import::import;
+    describe_import(DescribeImportRequest) -> DescribeImportResponse: Read, SystemAdmin, Imports = import::describe_import;
+    export(ExportRequest) -> ExportResponse: Read, Reader = import::export;
 }
 
 rpcs! { TEST = Test, TestService for Handlers in test, answered;

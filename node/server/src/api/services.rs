@@ -35,6 +35,25 @@ const CONNECTION_AGE: Duration = Duration::from_secs(300);
 const KEEP_ALIVE: Duration = Duration::from_secs(60);
 const KEEP_ALIVE_ANSWER: Duration = Duration::from_secs(20);
 
+/// Returns the services that have rows in [`super::service`].
+pub(super) fn handlers(api: &Arc<Api>, admin: Arc<dyn Admin>) -> Routes {
+    let service = Arc::new(Handlers(api.clone()));
+    let workflow = WorkflowServer::new(service.clone(), MESSAGE_BYTES_MAX);
+    let test = TestServiceServer::from_arc(service.clone());
+    let operator = OperatorServer::new(service, MESSAGE_BYTES_MAX);
+    let admin = AdminServiceServer::new(AdminApi {
+        api: api.clone(),
+        admin,
+    })
+    .accept_compressed(GZIP)
+    .send_compressed(GZIP);
+    Routes::new(test.accept_compressed(GZIP).send_compressed(GZIP))
+        .add_service(admin)
+        .add_service(NexusServer::new(api.clone()))
+        .add_service(operator)
+        .add_service(workflow)
+}
+
 /// The services of a node, with their layers.
 #[derive(Debug)]
 pub(crate) struct Services {
@@ -52,25 +71,10 @@ impl Services {
         callers: Option<Arc<Callers>>,
     ) -> Self {
         let api = Arc::new(Api::new(shard.clone()));
-        let service = Arc::new(Handlers(api.clone()));
-        let workflow = WorkflowServer::new(service.clone(), MESSAGE_BYTES_MAX);
-        let test = TestServiceServer::from_arc(service.clone());
-        let operator = OperatorServer::new(service, MESSAGE_BYTES_MAX);
-        let admin = AdminServiceServer::new(AdminApi {
-            api: api.clone(),
-            admin,
-        })
-        .accept_compressed(GZIP)
-        .send_compressed(GZIP);
         let (reporter, health) = tonic_health::server::health_reporter();
         let health = health.accept_compressed(GZIP).send_compressed(GZIP);
         health::report_status(&reporter, false).await;
-        let handlers = Routes::new(health)
-            .add_service(test.accept_compressed(GZIP).send_compressed(GZIP))
-            .add_service(admin)
-            .add_service(NexusServer::new(api.clone()))
-            .add_service(operator)
-            .add_service(workflow);
+        let handlers = handlers(&api, admin).add_service(health);
         Self {
             stack: stack::build(&api, security, callers, reflection::add_to(handlers)),
             shard,

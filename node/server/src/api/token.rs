@@ -7,6 +7,7 @@ use bytes::Bytes;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use steadfast_engine::id::{NamespaceNumber, RunRef, TaskKind};
+use steadfast_engine::import::ForeignTask;
 use steadfast_engine::mutation::TaskToken;
 use steadfast_engine::read::namespace;
 use steadfast_engine::rules::Rule;
@@ -178,6 +179,49 @@ pub(crate) fn read_task(bytes: &[u8], tables: &dyn Tables) -> Result<AnyTask, St
     match of {
         Some(of) if of != own => Err(not_found(OTHER_CLUSTER)),
         Some(_) | None => Ok(task),
+    }
+}
+
+/// As [`read_task`], but also takes the token that the source of an import has given out. `named` is
+/// the namespace of the request.
+pub(crate) fn read_own_or_imported_task(
+    bytes: &[u8],
+    tables: &dyn Tables,
+    named: Option<NamespaceNumber>,
+) -> Result<AnyTask, Status> {
+    let refusal = match read_task(bytes, tables) {
+        Ok(own) => return Ok(own),
+        Err(refusal) => refusal,
+    };
+    let fault = |fault| convert_fault(&fault);
+    let foreign = match read_any_task(bytes) {
+        Ok((AnyTask::Task(token), _)) => Some(ForeignTask {
+            namespace_id: None,
+            token,
+        }),
+        Ok((AnyTask::Direct(_), _)) | Err(_) => ForeignTask::of_temporal(bytes),
+    };
+    // Another Steadfast cluster names a namespace only by its own number, so the request must name it.
+    let found = match (
+        foreign.as_ref().and_then(|it| it.namespace_id.as_ref()),
+        named,
+    ) {
+        (Some(id), _) => namespace::by_id(tables, id).map_err(fault)?,
+        (None, Some(number)) => namespace::by_number(tables, number).map_err(fault)?,
+        (None, None) => None,
+    };
+    let (Some(foreign), Some(found)) = (foreign, found) else {
+        return Err(refusal);
+    };
+    if found.is_importing() {
+        return Err(Status::unavailable(found.importing_text()));
+    }
+    match foreign.translate(tables, found.number).map_err(fault)? {
+        Some(token) => Ok(AnyTask::Task(token)),
+        None if foreign.namespace_id.is_some() => Err(not_found(
+            "the run of this task token was not imported, or is deleted",
+        )),
+        None => Err(refusal),
     }
 }
 

@@ -171,7 +171,7 @@ async fn workflow_token(
     namespace: &str,
 ) -> Result<TaskToken, Status> {
     let fence = api.namespace_fence(namespace).await?;
-    match token::read_task(&std::mem::take(token), &api.shard.view())? {
+    match token::read_own_or_imported_task(&std::mem::take(token), &api.shard.view(), fence.0)? {
         AnyTask::Task(
             token @ TaskToken {
                 kind: TaskKind::Workflow,

@@ -14,7 +14,7 @@ const UNREACHABLE_AFTER: Duration = Duration::from_secs(3);
 const TRANSFER_LIMIT: Duration = Duration::from_secs(5);
 
 #[derive(Debug)]
-pub(super) struct NodeAdmin {
+pub(crate) struct NodeAdmin {
     cluster_name: String,
     shard: Shard,
     raft: RaftNode,
@@ -22,7 +22,7 @@ pub(super) struct NodeAdmin {
 }
 
 impl NodeAdmin {
-    pub(super) fn new(cluster_name: String, shard: Shard, raft: RaftNode) -> Self {
+    pub(crate) fn new(cluster_name: String, shard: Shard, raft: RaftNode) -> Self {
         Self {
             backups: Backups::new(shard.clone(), raft.id(), cluster_name.clone()),
             cluster_name,

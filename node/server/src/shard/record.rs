@@ -75,6 +75,7 @@ impl state::Record for StateRecord {
                     .map_or(0, |it| it.encoded_len());
                 1_024 + 128 * version.queues.len() + metadata + compute
             }
+            Record::Import(import) => 1_024 + 64 * import.endpoints.len(),
             Record::QueueVersions(versions) => 256 * versions.len(),
             Record::Callback(callback) => {
                 let failure = callback.update_failure.as_ref();
@@ -105,6 +106,7 @@ impl state::Record for StateRecord {
             | Record::Quarantine(_)
             | Record::PinnedRun(_)
             | Record::RoutingChange(_)
+            | Record::ImportedRun(_)
             | Record::IndexProgress(_) => 256,
             Record::Posting | Record::ExecutionCount(_) => 0,
         };

@@ -15,11 +15,15 @@ use steadfast_proto::temporal::common::v1::Link;
 
 /// Operations without a closing event, by scheduled event id.
 #[derive(Debug, Default)]
-pub(super) struct PendingOperations(BTreeMap<i64, NexusOperation>);
+pub(in crate::execution) struct PendingOperations(BTreeMap<i64, NexusOperation>);
 
 impl PendingOperations {
+    pub(in crate::execution) fn into_values(self) -> impl Iterator<Item = NexusOperation> {
+        self.0.into_values()
+    }
+
     /// Applies an event of the shared history. Ignores events of other things.
-    pub(super) fn replay(&mut self, id: i64, at: Timestamp, event: &Attributes) {
+    pub(in crate::execution) fn replay(&mut self, id: i64, at: Timestamp, event: &Attributes) {
         if let Attributes::NexusOperationScheduledEventAttributes(scheduled) = event {
             self.0.insert(id, operation_of(id, at, scheduled));
         } else if let Attributes::NexusOperationCancelRequestedEventAttributes(requested) = event
@@ -49,7 +53,7 @@ impl Execution<'_, '_> {
         &mut self,
         pending: PendingOperations,
     ) -> Result<(), Stop> {
-        for operation in pending.0.into_values() {
+        for operation in pending.into_values() {
             if self.set.is_full() {
                 return Err(reset_too_large());
             }

@@ -5,12 +5,13 @@
 //! `mutation::deliver_message`). Requests without an answer are sent again.
 
 use super::super::child::{self, initiated_event_id_of, started_event_id_of};
-use super::super::{Execution, external, namespace_of};
+use super::super::{Execution, external};
 use super::reset_too_large;
 use crate::command::{request_cancel_message, signal_message, start_child_message};
 use crate::event::Attributes;
 use crate::id::NamespaceNumber;
 use crate::proto::Proto;
+use crate::read::namespace::by_name;
 use crate::reply::{Fault, Stop};
 use crate::rules::Rule;
 use crate::tables::{Child, External, ExternalKind, MessageBody, Namespace};
@@ -25,7 +26,7 @@ use steadfast_proto::temporal::sdk::v1::UserMetadata;
 
 /// Pending children, signals and cancel requests, by initiated event id.
 #[derive(Debug, Default)]
-pub(super) struct PendingExternalWork {
+pub(in crate::execution) struct PendingExternalWork {
     children: BTreeMap<i64, PendingChild>,
     signals: BTreeMap<i64, SignalInitiated>,
     cancels: BTreeMap<i64, RequestCancelInitiated>,
@@ -42,7 +43,7 @@ struct PendingChild {
 
 impl PendingExternalWork {
     /// Applies one event of the shared history.
-    pub(super) fn replay(
+    pub(in crate::execution) fn replay(
         &mut self,
         id: i64,
         attributes: Attributes,
@@ -98,7 +99,10 @@ impl PendingExternalWork {
 
 impl Execution<'_, '_> {
     /// Adds the children that were pending at the reset point to the new run.
-    pub(super) fn restore_children(&mut self, others: &PendingExternalWork) -> Result<(), Stop> {
+    pub(in crate::execution) fn restore_children(
+        &mut self,
+        others: &PendingExternalWork,
+    ) -> Result<(), Stop> {
         for (initiated_event_id, pending) in &others.children {
             if self.set.is_full() {
                 return Err(reset_too_large());
@@ -127,7 +131,7 @@ impl Execution<'_, '_> {
     }
 
     /// Sends requests without an answer again, after the base's later events were applied.
-    pub(super) fn resend_unanswered_requests(
+    pub(in crate::execution) fn resend_unanswered_requests(
         &mut self,
         others: PendingExternalWork,
     ) -> Result<(), Stop> {
@@ -208,10 +212,9 @@ impl Execution<'_, '_> {
         if name.is_empty() {
             return self.set.namespace(self.run.run.namespace);
         }
-        match namespace_of(self.set, name) {
-            Ok(namespace) => Ok(Some(namespace)),
-            Err(Stop::Faulted(fault)) => Err(fault),
-            Err(Stop::Refused(_) | Stop::RefusedWithChanges(_)) => {
+        match by_name(self.set, name)?.filter(|found| !found.is_deleted()) {
+            Some(namespace) => Ok(Some((*namespace).clone())),
+            None => {
                 let own = self.set.namespace(self.run.run.namespace)?;
                 let own = own.filter(|_| self.set.follows(Rule::ChildrenFollowResets));
                 Ok(own.map(|own| Namespace {
@@ -222,6 +225,30 @@ impl Execution<'_, '_> {
                 }))
             }
         }
+    }
+
+    /// Returns a namespace that pending work needs, and that this cluster lacks.
+    pub(in crate::execution) fn missing_namespace(
+        &self,
+        others: &PendingExternalWork,
+    ) -> Result<Option<String>, Fault> {
+        let children = others
+            .children
+            .values()
+            .map(|child| &child.initiated.namespace);
+        let signals = others.signals.values().map(|it| &it.namespace);
+        for name in children
+            .chain(signals)
+            .chain(others.cancels.values().map(|it| &it.namespace))
+        {
+            if self
+                .namespace_named(name)?
+                .is_none_or(|found| found.number.0 == 0)
+            {
+                return Ok(Some(name.clone()));
+            }
+        }
+        Ok(None)
     }
 
     /// Applies a later event of the base about a child, if the child was pending at the reset point.

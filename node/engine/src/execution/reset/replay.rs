@@ -1,4 +1,4 @@
-//! Rebuilds a run's state from its events, up to a point.
+//! Rebuilds a run's state from its events, for a reset and for an import.
 
 use super::super::Execution;
 use super::nexus::PendingOperations;
@@ -20,9 +20,9 @@ use steadfast_proto::temporal::history::v1::{
 };
 
 /// Activities without a closing event, by scheduled event id.
-pub(super) type Activities = BTreeMap<i64, WaitingActivity>;
+pub(in crate::execution) type Activities = BTreeMap<i64, WaitingActivity>;
 /// Timers that have neither fired nor been canceled: id and time, by started event id.
-pub(super) type Timers = BTreeMap<i64, (String, Timestamp)>;
+pub(in crate::execution) type Timers = BTreeMap<i64, (String, Timestamp)>;
 
 /// Limits the request ids that a reset takes over, because each is a record and a reset is one
 /// mutation. The newest ids are kept: the new run does not recognize repeated calls with older ids.
@@ -30,12 +30,12 @@ const REQUESTS_MAX: usize = 8_000;
 
 /// Tasks, activities, timers and requests that are pending at a point of a history.
 #[derive(Debug, Default)]
-pub(super) struct Pending {
-    pub(super) activities: Activities,
-    pub(super) timers: Timers,
-    pub(super) task: Option<PendingTask>,
-    pub(super) others: PendingExternalWork,
-    pub(super) operations: PendingOperations,
+pub(in crate::execution) struct Pending {
+    pub(in crate::execution) activities: Activities,
+    pub(in crate::execution) timers: Timers,
+    pub(in crate::execution) task: Option<PendingTask>,
+    pub(in crate::execution) others: PendingExternalWork,
+    pub(in crate::execution) operations: PendingOperations,
     /// The newest request ids, oldest first, each with the type and id of its event.
     requests: VecDeque<(String, EventType, i64)>,
 }
@@ -54,10 +54,10 @@ impl Pending {
 
 /// A workflow task without a closing event.
 #[derive(Debug, Clone, Copy)]
-pub(super) struct PendingTask {
-    pub(super) scheduled_event_id: i64,
+pub(in crate::execution) struct PendingTask {
+    pub(in crate::execution) scheduled_event_id: i64,
     /// 0 before it started.
-    pub(super) started_event_id: i64,
+    pub(in crate::execution) started_event_id: i64,
 }
 
 impl PendingTask {
@@ -73,20 +73,21 @@ impl PendingTask {
 
 /// An activity without a closing event.
 #[derive(Debug)]
-pub(super) struct WaitingActivity {
-    pub(super) scheduled: ActivityTaskScheduledEventAttributes,
+pub(in crate::execution) struct WaitingActivity {
+    pub(in crate::execution) scheduled: ActivityTaskScheduledEventAttributes,
+    pub(in crate::execution) scheduled_at: Timestamp,
     /// 0 before it started.
-    pub(super) started_event_id: i64,
-    pub(super) started_identity: String,
+    pub(in crate::execution) started_event_id: i64,
+    pub(in crate::execution) started_identity: String,
     /// 0 when no cancel was requested.
-    pub(super) cancel_requested_event_id: i64,
+    pub(in crate::execution) cancel_requested_event_id: i64,
 }
 
 impl Execution<'_, '_> {
     /// Applies one event of the shared history to the run's state. The run's started event is applied
     /// already.
     #[expect(clippy::too_many_lines, reason = "one match, an arm for each event")]
-    pub(super) fn replay(
+    pub(in crate::execution) fn replay(
         &mut self,
         event: HistoryEvent,
         pending: &mut Pending,
@@ -131,6 +132,7 @@ impl Execution<'_, '_> {
             Attributes::ActivityTaskScheduledEventAttributes(scheduled) => {
                 let waiting = WaitingActivity {
                     scheduled,
+                    scheduled_at: at,
                     started_event_id: 0,
                     started_identity: String::new(),
                     cancel_requested_event_id: 0,
@@ -212,7 +214,7 @@ impl Execution<'_, '_> {
     }
 
     /// Stores the request ids of the shared history, up to [`REQUESTS_MAX`].
-    pub(super) fn restore_requests(&mut self, pending: &mut Pending) {
+    pub(in crate::execution) fn restore_requests(&mut self, pending: &mut Pending) {
         for (request_id, event_type, event_id) in std::mem::take(&mut pending.requests) {
             self.remember_request(&request_id, event_type, event_id);
         }

@@ -31,7 +31,7 @@ pub struct TaskFailure {
 impl Execution<'_, '_> {
     /// Ends the started task as completed, and writes the events of a transient or speculative task.
     /// The caller adds the completed event, with the data that the worker sent.
-    pub(crate) fn end_completed_task(&mut self) -> Option<WorkflowTask> {
+    pub(crate) fn end_completed_task(&mut self, identity: &str) -> Option<WorkflowTask> {
         let mut task = self.end_task()?;
         let row = match task.kind {
             WorkflowTaskKind::Normal => &table::COMPLETED,
@@ -40,6 +40,12 @@ impl Execution<'_, '_> {
         };
         self.set.record_transition(row, task.state_name());
         if task.kind != WorkflowTaskKind::Normal {
+            // Temporal does not show who has a retried task, so its import does not know.
+            if task.identity.is_empty()
+                && matches!(task.phase, WorkflowTaskPhase::Started { claim, .. } if claim >= crate::import::foreign_claim(1))
+            {
+                identity.clone_into(&mut task.identity);
+            }
             self.write_virtual_events(&mut task);
         }
         self.run.last_completed_started_event_id = task.started_event_id;

@@ -12,11 +12,14 @@ use super::parent::{find_open_parent, is_child};
 use super::start_child;
 use crate::event::{Attributes, NewEvent};
 use crate::execution::{child, send};
-use crate::id::{ExecutionKind, RunRef, run_number};
+use crate::id::{ExecutionKind, RunRef};
+use crate::import::has_imports;
 use crate::proto::Proto;
+use crate::read::target::{locate, number_of};
 use crate::read::{self, StoredRun, history};
 use crate::reply::{Fault, Stop};
 use crate::tables::{Child, MessageBody, Run, StartChild, WriteSet};
+use crate::tables::{Record, keys};
 use steadfast_proto::temporal::common::v1::{WorkflowExecution, WorkflowType};
 use steadfast_proto::temporal::enums::v1::RetryState;
 use steadfast_proto::temporal::failure::v1::failure::FailureInfo;
@@ -56,7 +59,10 @@ pub(super) fn apply(
             let body = MessageBody::FindChild { below, start };
             send(set, source.clone(), initiated_event_id, body);
         }
-        (Search::Found(run), _) => repeat_reports(set, source, &pending, &run)?,
+        (Search::Found(run), _) => {
+            adopt(set, &parent, &run, initiated_event_id);
+            repeat_reports(set, source, &pending, &run)?;
+        }
         (Search::Missing, Some(start)) => {
             start_child::apply(set, source, initiated_event_id, &start)?;
         }
@@ -75,7 +81,20 @@ pub(super) fn apply(
 fn search(set: &WriteSet<'_>, parent: &Run, pending: &Child, below: u64) -> Result<Search, Fault> {
     let event_id = pending.initiated_event_id;
     // Run numbers only grow, and a child is younger than the run that initiated it.
-    let oldest = run_number(&pending.run_id).unwrap_or_else(|| parent.author_of(event_id));
+    // Imported runs keep that order only for the newest run of an id.
+    let has_imports =
+        has_imports(set, pending.namespace)? || has_imports(set, parent.run.namespace)?;
+    let first = number_of(
+        set,
+        pending.namespace,
+        &pending.workflow_id,
+        &pending.run_id,
+    )?;
+    let oldest = if has_imports {
+        0
+    } else {
+        first.unwrap_or_else(|| parent.author_of(event_id))
+    };
     let (kind, id) = (ExecutionKind::Workflow, &pending.workflow_id);
     let runs = read::target::runs_below(set, kind, pending.namespace, id, Some(below));
     for (count, reference) in (1..).zip(runs) {
@@ -91,7 +110,7 @@ fn search(set: &WriteSet<'_>, parent: &Run, pending: &Child, below: u64) -> Resu
             } else {
                 run.first_execution_run_id == pending.run_id
             };
-            if is_found {
+            if is_found && !(has_imports && has_later_run(set, &run)?) {
                 return Ok(Search::Found(run));
             }
         }
@@ -100,6 +119,29 @@ fn search(set: &WriteSet<'_>, parent: &Run, pending: &Child, below: u64) -> Resu
         }
     }
     Ok(Search::Missing)
+}
+
+/// Returns whether the run that follows this one in its chain exists.
+fn has_later_run(set: &WriteSet<'_>, run: &Run) -> Result<bool, Fault> {
+    let next = run.close.iter().map(|close| &close.new_execution_run_id);
+    for run_id in next.chain([&run.reset_run_id]) {
+        if locate(set, run.run.kind, run.run.namespace, &run.run.id, run_id)?.is_some() {
+            return Ok(true);
+        }
+    }
+    Ok(false)
+}
+
+/// Gives an imported child the number of its parent.
+fn adopt(set: &mut WriteSet<'_>, parent: &Run, child: &Run, initiated_event_id: i64) {
+    let mut child = Box::new(child.clone());
+    if let Some(named) = child.parent.as_mut().filter(|named| named.run.number == 0) {
+        named.run = RunRef {
+            number: parent.author_of(initiated_event_id),
+            ..parent.run.clone()
+        };
+        set.put(keys::run_key(&child.run), Record::Run(child));
+    }
 }
 
 fn repeat_reports(

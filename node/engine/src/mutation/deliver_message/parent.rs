@@ -64,8 +64,14 @@ pub(super) fn is_child(set: &WriteSet<'_>, run: &Run, parent: &RunRef) -> Result
     if !set.follows(Rule::ChildrenFollowResets) {
         return is_fork_of(set, parent, &named.run);
     }
+    // An imported child has only the id of its parent's run at first.
+    let mut author = named.run.clone();
+    if author.number == 0 {
+        author.number =
+            read::target::number_of(set, author.namespace, &author.id, &named.run_id)?.unwrap_or(0);
+    }
     match read::run(set, parent)? {
-        Some(parent) => has_event_of(set, &parent, &named.run, named.initiated_event_id),
+        Some(parent) => has_event_of(set, &parent, &author, named.initiated_event_id),
         None => Ok(false),
     }
 }

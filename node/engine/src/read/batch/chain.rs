@@ -1,7 +1,7 @@
 //! Follows a workflow that has gone on in a later run: by continue-as-new, a retry or cron.
 
-use crate::id::run_number;
 use crate::mutation::BatchTarget;
+use crate::read::target::number_of;
 use crate::read::target::{StoredRun, current_run, resolve};
 use crate::read::visibility::Candidate;
 use crate::reply::Fault;
@@ -38,9 +38,12 @@ pub(super) fn has_escaped(
     candidate: &Candidate<'_>,
 ) -> Result<bool, Fault> {
     let run = candidate.run()?;
-    let Some(run) = run.filter(|run| next_number(run) > Some(job.run.number)) else {
+    let Some(run) = run else {
         return Ok(false);
     };
+    if next_number(tables, run)? <= Some(job.run.number) {
+        return Ok(false);
+    }
     let cancels = matches!(
         job.request.operation,
         Some(Operation::CancellationOperation(_))
@@ -49,14 +52,18 @@ pub(super) fn has_escaped(
     Ok(later.is_some_and(|later| !cancels || later.added.chain_canceled_by.is_none()))
 }
 
-fn next_number(run: &Run) -> Option<u64> {
-    run_number(&run.close.as_ref()?.new_execution_run_id)
+fn next_number(tables: &dyn Tables, run: &Run) -> Result<Option<u64>, Fault> {
+    let next = run
+        .close
+        .as_ref()
+        .map_or("", |close| &close.new_execution_run_id);
+    number_of(tables, run.run.namespace, &run.run.id, next)
 }
 
 /// Returns the open run in which a closed one goes on. A new workflow with the same id has another
 /// first run.
 fn later_run(tables: &dyn Tables, run: &Run) -> Result<Option<StoredRun>, Fault> {
-    if next_number(run).is_none() {
+    if next_number(tables, run)?.is_none() {
         return Ok(None);
     }
     let current = current_run(tables, run.run.namespace, &run.run.id)?;

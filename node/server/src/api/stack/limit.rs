@@ -1,4 +1,5 @@
-//! The layer that refuses a message with too many elements, and a call above a rate limit.
+//! The layer that refuses a message with too many elements, a call above a rate limit, and a change
+//! of a namespace that is being imported.
 //!
 //! The leader sees each call, so it counts them, and a limit holds for the whole cluster. No limit
 //! of a rate refuses a worker, because that would only leave work undone.
@@ -63,6 +64,9 @@ impl Step for Limit {
         self.api.check_size(rpc.name, message(&call.request))?;
         call.request = cut_failures(rpc.name, call.request);
         let namespace = call.facts.route.get().map_or("", |route| &route.namespace);
+        if self.api.shard.is_leader() {
+            crate::api::import::check_call(&self.api, rpc, namespace)?;
+        }
         let _open = self.admit(rpc, namespace)?;
         next.call(call).await
     }

@@ -7,7 +7,8 @@ use crate::api::status::{convert_fault, invalid};
 use crate::leader::outgoing::http::allowed_addresses;
 use steadfast_engine::Fault;
 use steadfast_engine::callback::CallbackLimits;
-use steadfast_engine::outgoing::{CALLBACK_TOKEN_HEADER, CallbackToken, SYSTEM_CALLBACK_URL};
+use steadfast_engine::import::{callback_token, stays_inside};
+use steadfast_engine::outgoing::{CALLBACK_TOKEN_HEADER, CallbackToken};
 use steadfast_engine::read::completion::belongs_to_another;
 use steadfast_engine::read::namespace;
 use steadfast_engine::rules::Rule;
@@ -149,12 +150,11 @@ impl<'a> Rules<'a> {
             .map(|(name, value)| (name.to_lowercase(), value))
             .collect();
         let token = nexus.header.get(CALLBACK_TOKEN_HEADER);
-        let token = token.filter(|_| nexus.url == SYSTEM_CALLBACK_URL);
+        let fault = |fault| convert_fault(&fault);
         if let (Some(caller), Some(token)) = (self.caller, token)
-            && let Some(token) = CallbackToken::from_text(token)
-            && !self
-                .may_complete(caller, &token)
-                .map_err(|fault| convert_fault(&fault))?
+            && stays_inside(&self.api.shard.view(), &nexus.url, token).map_err(fault)?
+            && let Some(token) = callback_token(&self.api.shard.view(), token).map_err(fault)?
+            && !self.may_complete(caller, &token).map_err(fault)?
         {
             return Err(Status::permission_denied(
                 "the callback would complete a Nexus operation of another namespace; start the \

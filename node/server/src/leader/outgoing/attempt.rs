@@ -9,9 +9,10 @@ use crate::shard::{Class, Core, Office, Unavailable};
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::time::Duration;
 use steadfast_engine::id::{QueueKey, TaskKind};
+use steadfast_engine::import::{callback_token, stays_inside};
 use steadfast_engine::outgoing::{
-    self, CALLBACK_TOKEN_HEADER, Call, CallKind, CallOutcome, CallRequest, CallbackToken,
-    Completion, CompletionOutcome, ReadyCall, SYSTEM_CALLBACK_URL, Target,
+    self, CALLBACK_TOKEN_HEADER, Call, CallKind, CallOutcome, CallRequest, Completion,
+    CompletionOutcome, ReadyCall, SYSTEM_CALLBACK_URL, Target,
 };
 use steadfast_engine::read::completion::has_arrived;
 use steadfast_engine::read::namespace;
@@ -162,7 +163,16 @@ impl Attempt<'_> {
         queue: Option<QueueKey>,
         times: (Duration, Instant),
     ) -> Option<(CallOutcome, Option<Receipt>)> {
-        let is_system = matches!(&call.target, Target::Url(url) if url == SYSTEM_CALLBACK_URL);
+        let is_system = match (&call.target, &call.request) {
+            (Target::Url(url), CallRequest::Completion(completion)) => {
+                let token = completion
+                    .headers
+                    .get(CALLBACK_TOKEN_HEADER)
+                    .map_or("", String::as_str);
+                stays_inside(&self.core.view(), url, token).ok()?
+            }
+            (target, _) => matches!(target, Target::Url(url) if url == SYSTEM_CALLBACK_URL),
+        };
         if matches!(call.target, Target::Url(_)) && !is_system {
             return Some((self.call_outside(call, times.0).await, None));
         }
@@ -234,7 +244,8 @@ impl Attempt<'_> {
         let refused = |kind, text: &str| Some(outcome::error(handler_error(kind, text)));
         let headers = std::mem::take(&mut completion.headers);
         let token = headers.get(CALLBACK_TOKEN_HEADER);
-        let Some(token) = token.and_then(|text| CallbackToken::from_text(text)) else {
+        let token = token.map_or(Ok(None), |text| callback_token(&self.core.view(), text));
+        let Some(token) = token.ok()? else {
             return refused("BAD_REQUEST", "invalid callback token");
         };
         if let Some(token) = headers.get("nexus-operation-token") {

@@ -1,0 +1,115 @@
+//! Gives the callbacks of an imported execution the states that its description shows.
+
+use super::{BYTES_MAX, COUNT_MAX, Callbacks, all, call_of};
+use crate::import::{invalid, time};
+use crate::outgoing::{self, CallKind};
+use crate::reply::Stop;
+use crate::tables::{Callback, CallbackState, DueKind};
+use prost::Message;
+use std::collections::BTreeMap;
+use steadfast_proto::temporal::callback::v1::CallbackInfo;
+use steadfast_proto::temporal::enums::v1::CallbackState as Shown;
+
+/// The update that a callback waits for, and the callback's description.
+pub(crate) type Described = (Option<String>, CallbackInfo);
+
+/// How far the execution has come.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum End {
+    Open,
+    /// It is closed, and a later run may have its callbacks.
+    PassedOn,
+    Closed,
+}
+
+impl Callbacks<'_, '_> {
+    /// The stored callbacks come from the events. One that is not described is not called again.
+    pub(crate) fn take_states(&mut self, described: Vec<Described>, end: End) -> Result<(), Stop> {
+        let may_wait = end != End::Closed;
+        if self.totals.count > COUNT_MAX || self.totals.bytes > BYTES_MAX {
+            return Err(invalid("it has more callbacks than an execution can have"));
+        }
+        // Descriptions do not agree on the links of a callback, so these do not name it.
+        let name =
+            |update_id: Option<String>,
+             callback: Option<&steadfast_proto::temporal::common::v1::Callback>| {
+                let mut variant = callback.cloned().unwrap_or_default();
+                variant.links.clear();
+                (update_id, variant.encode_to_vec())
+            };
+        let mut shown: BTreeMap<_, Vec<CallbackInfo>> = BTreeMap::new();
+        for (update_id, info) in described.into_iter().rev() {
+            shown
+                .entry(name(update_id, info.callback.as_ref()))
+                .or_default()
+                .push(info);
+        }
+        for mut callback in all(self.set, self.run)? {
+            let has_ended = callback.state == CallbackState::Scheduled;
+            if has_ended {
+                self.totals.untried -= 1;
+                outgoing::withdraw(
+                    self.set,
+                    &call_of(self.run, callback.number),
+                    callback.url(),
+                );
+            }
+            let own = name(callback.update_id.clone(), Some(&callback.target));
+            match shown.get_mut(&own).and_then(Vec::pop) {
+                Some(info) if info.state() != Shown::Standby || !may_wait || has_ended => {
+                    if callback.update_id.is_some() && !has_ended
+                        || callback.update_id.is_none() && end == End::Open
+                    {
+                        return Err(invalid("a callback is due although its end has not come"));
+                    }
+                    self.take_attempts(&mut callback, &info);
+                    self.put(callback);
+                }
+                None if has_ended || !may_wait => self.remove(&callback),
+                Some(_) | None => {}
+            }
+        }
+        Ok(())
+    }
+
+    fn take_attempts(&mut self, callback: &mut Callback, info: &CallbackInfo) {
+        let call = call_of(self.run, callback.number);
+        callback.registered_at =
+            time(info.registration_time.as_ref()).unwrap_or(callback.registered_at);
+        callback.triggered_at = self.set.now;
+        callback.attempt = info.attempt.max(0);
+        callback.last_attempt_at =
+            time(info.last_attempt_complete_time.as_ref()).unwrap_or_default();
+        callback.last_failure = info.last_attempt_failure.as_ref().map(super::call::text_of);
+        callback.state = match (info.state(), time(info.next_attempt_schedule_time.as_ref())) {
+            (Shown::Succeeded, _) => CallbackState::Succeeded,
+            (Shown::Failed, _) => CallbackState::Failed,
+            (Shown::BackingOff, Some(until)) => {
+                let (kind, subject, attempt) =
+                    (CallKind::Callback, callback.number, callback.attempt);
+                self.set.add_due(
+                    until,
+                    self.run.clone(),
+                    DueKind::CallRetry {
+                        kind,
+                        subject,
+                        attempt,
+                    },
+                );
+                CallbackState::BackingOff { until }
+            }
+            (
+                Shown::Unspecified
+                | Shown::Standby
+                | Shown::Scheduled
+                | Shown::BackingOff
+                | Shown::Blocked,
+                _,
+            ) => {
+                self.totals.untried += u64::from(callback.attempt == 0);
+                outgoing::make_ready(self.set, &call, callback.url());
+                CallbackState::Scheduled
+            }
+        };
+    }
+}

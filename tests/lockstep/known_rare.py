@@ -46,6 +46,6 @@ listed(
 )
 def follows_new_time_out(scene: Scene, found: Difference) -> bool:
     """Steadfast's time follows from the schedule-to-close time-out that Temporal describes."""
-    options = scene.theirs(found).described.pending_activities[found.position].activity_options
-    hours = options.schedule_to_close_timeout.seconds / 3600
-    return bool(scene.taken("act_options")) and found.right == (f"now{hours:+}h" if hours else "-")
+    pending = scene.theirs(found).described.pending_activities[found.position :][:1]
+    hours = sum(one.activity_options.schedule_to_close_timeout.seconds / 3600 for one in pending)
+    return bool(pending and scene.taken("act_options")) and found.right == (f"now{hours:+}h" if hours else "-")

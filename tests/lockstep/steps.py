@@ -27,7 +27,7 @@ class Step:
         for i, command in enumerate(self.commands):
             for middle in [(), *((c,) for c in command.simpler())]:
                 yield replace(self, commands=self.commands[:i] + middle + self.commands[i + 1 :])
-        for key in [k for k in self.args if k != "id"]:
+        for key in [k for k in self.args if k not in ("id", "v")]:
             yield replace(self, args={k: v for k, v in self.args.items() if k != key})
 
 

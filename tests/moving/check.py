@@ -96,7 +96,7 @@ def main() -> int:
     parser.add_argument("--long", action="store_true", help="use more runs, kills and nodes")
     parser.add_argument("--seed", type=int, default=1, help="chooses the moments of the kills")
     parser.add_argument("--jobs", type=int, default=4, help="run this many checks at a time")
-    args = parser.parse_args()
+    args = parser.parse_intermixed_args()
     named = [check for check in CHECKS if check.name.startswith(tuple(args.names))]
     checks = named if args.names else [check for check in CHECKS if args.long or not check.is_long]
     if not checks:

@@ -3,10 +3,11 @@
 import json
 import time
 from collections.abc import Callable
+from concurrent.futures import ThreadPoolExecutor
 from typing import Any
 
-from api import Access, Api, require_equal, wait_for, wait_until
-from crowd import answer, begin, fill, finish_activity, require_same, snapshot, timer
+from api import Access, Api, require_equal, wait_for
+from crowd import answer, begin, command, fill, finish_activity, require_same, snapshot, timer
 from rig import Cluster, Move, Rig
 
 RATE = 20
@@ -25,7 +26,7 @@ def queue_limit(api: Api) -> float:
 
 
 def check_public_api(move: Move, source: Api, target: Api) -> None:
-    """The public API hides buffered events, so a run with a started task must wait for the next pass."""
+    """The public API hides buffered events, so the command must wait for the end of a started task."""
     tokens = fill(source, 1)
     limit = {"rate_limit": {"requests_per_second": 7}}
     queue: dict[str, Any] = {"task_queue": "idle", "task_queue_type": "TASK_QUEUE_TYPE_ACTIVITY"}
@@ -36,16 +37,19 @@ def check_public_api(move: Move, source: Api, target: Api) -> None:
     wait_for(lambda: source.count("WorkflowId = 'busy'"), 1, "the rows of the busy run")
 
     began = time.monotonic()
-    first = report(move, "--public-api", f"--rate={RATE}", "--task-queue=idle")
-    seconds = time.monotonic() - began
+    with ThreadPoolExecutor(1) as pool:
+        running = pool.submit(report, move, "--public-api", f"--rate={RATE}", "--task-queue=idle")
+        wait_for(target.count, 7, "the number of runs that are not busy")
+        require_equal(target.count("WorkflowId = 'busy'"), 0, "copies of the busy run")
+        answer(source, task, timer())
+    first, seconds = running.result(), time.monotonic() - began
     # The limit may allow the calls of one second at once.
     assert first["source_calls"] <= RATE * (seconds + 1), f"{first['source_calls']} calls in {seconds:.1f} s"
-    require_equal((first["copied"], first["busy"]), (7, 1), "copied and busy runs")
-    move.run("--release", "--public-api").refused("busy")
+    require_equal((first["copied"], first["busy"]), (8, 0), "copied and busy runs")
 
-    answer(source, task, timer())
+    source.signal("timer-0")
     second = report(move, "--public-api", "--task-queue=idle")
-    require_equal((second["copied"], second["unchanged"], second["busy"]), (1, 7, 0), "the runs of the second pass")
+    require_equal((second["copied"], second["unchanged"]), (1, 7), "the runs of the second pass")
     move.run("--release", "--public-api").succeeded()
     require_same(snapshot(target), snapshot(source))
     require_equal(target.kinds("busy").count("WORKFLOW_EXECUTION_SIGNALED"), 1, "the buffered signals")
@@ -58,31 +62,29 @@ def check_occupied(move: Move, source: Api, target: Api) -> None:
     fill(source, 1)
     target.register().start("own", "nobody")
     before = snapshot(target)
-    for options in (["--check"], [], ["--release"]):
+    for options in (["--check"], []):
         move.run(*options).refused(target.namespace)
+    move.run("--release").refused("no import")
     move.run("--abort")
     require_same(snapshot(target), before)
     target.signal("own")
 
 
 def check_force(move: Move, source: Api, target: Api) -> None:
-    """A running batch job cannot move. Only --force releases without it."""
+    """A run whose child is in a namespace that stays cannot move. Only --force releases without it."""
     fill(source, 1)
-    slow: dict[str, Any] = {"signal_operation": {"signal": "go"}, "max_operations_per_second": 0.001}
-    query = "WorkflowId STARTS_WITH 'closed' OR WorkflowId STARTS_WITH 'parent'"
-    source.call("StartBatchOperation", job_id="slow-job", reason="test", visibility_query=query, **slow)
-    wait_for(lambda: len(source.call("ListBatchOperations").operation_info), 1, "the batch jobs")
-    move.run("--check").refused("slow-job")
-    require_equal([it["id"] for it in report(move)["problems"]], ["slow-job"], "the problems")
-    move.run("--release").refused("slow-job")
-
-    # The job signals its first workflow at a moment of its own.
-    def release() -> None:
-        move.run()
-        assert report(move, "--release", "--force")["released"], "--force has not released"
-
-    wait_until(release)
-    require_equal(target.count(), 7, "the number of runs")
+    child: dict[str, Any] = {"workflow_type": {"name": "Parked"}, "task_queue": {"name": "nobody"}}
+    abroad = Api(source.access, "abroad").register()
+    start = command("start_child_workflow_execution", namespace=abroad.namespace, workflow_id="child", **child)
+    answer(source, begin(source, "stranded"), start)
+    source.wait_for_event("stranded", "CHILD_WORKFLOW_EXECUTION_STARTED")
+    wait_for(source.count, 8, "the number of runs")
+    move.run("--check").refused("stranded", "abroad")
+    problems = [(it["id"], "abroad" in it["reason"]) for it in report(move)["problems"]]
+    require_equal(problems, [("stranded", True)], "the problems")
+    move.run("--release").refused("stranded")
+    assert report(move, "--release", "--force")["released"], "--force has not released"
+    require_same(snapshot(target), snapshot(source, "WorkflowId != 'stranded'"))
     target.signal("timer-0")
 
 

@@ -23,6 +23,7 @@ FIRST_PORT, BLOCK_PORTS, BLOCKS = 10_000, 50, 140
 TEMPORAL_SETTINGS = [
     "system.enableEagerWorkflowStart=true",
     "system.enableActivityEagerExecution=true",
+    "system.enableCrossNamespaceCommands=true",
     "history.enableChasm=true",
     "activity.enableStandalone=true",
     "component.nexusoperations.useSystemCallbackURL=true",

@@ -3,15 +3,19 @@
 import time
 from collections.abc import Callable
 
-from api import PATIENCE_S, Access, Api, wait_until
+from api import PATIENCE_S, Access, Api, wait_for, wait_until
 from crowd import require_same, snapshot
 from features import Features
-from parked import Waits
+from parked import RESULTS, Waits
 from rig import Cluster, Move, Rig, Temporal
 from workers import PROGRAMS, Workers
 
 # Timers, back-offs and time-outs take this long. Parking and moving need less than half of it.
 WAIT_S = 25
+# One for each kind of wait, a child, two links of the chain and a second attempt.
+RUNS_OF_AN_SDK = len(RESULTS) + 4
+# A pinned workflow, a Nexus operation's caller and handler, and the schedule's workflow.
+RUNS_OF_FEATURES = 4
 
 
 class Story:
@@ -30,6 +34,9 @@ class Story:
             waits.start(api)
         for waits in self.waits:
             waits.wait_until_parked(api)
+        # Temporal's lists lag.
+        runs = RUNS_OF_AN_SDK * len(self.waits) + RUNS_OF_FEATURES
+        wait_for(lambda: min(api.count(), runs), runs, "the number of runs")
 
     def stop_workers(self, api: Api) -> None:
         self.workers.kill()

@@ -1,8 +1,9 @@
 """Plays steps on both servers until they differ."""
 
 import time
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
 from dataclasses import dataclass, field
+from typing import Protocol
 
 import play_activity
 import play_client
@@ -12,7 +13,6 @@ import play_reads
 import play_schedule
 import play_worker
 from compare import Difference, Pair
-from generate import Generator
 from known import explain
 from scene import Known, Scene
 from server import Answer, Refusal, Server
@@ -21,7 +21,7 @@ from steps import Step
 from views import STARTED
 
 # Chooses each step after a look at Temporal's side.
-Source = Callable[[Side], Generator | list[Step]]
+Source = Callable[[Side], "Steps"]
 PLAYERS: dict[str, Callable[[Side, Step, str], Answer]] = {
     **play_client.STEPS,
     **play_worker.STEPS,
@@ -73,6 +73,12 @@ MARGIN_S = 0.5
 STEP_LIMIT_S = 60
 
 
+class Steps(Protocol):
+    def __len__(self) -> int: ...
+
+    def __iter__(self) -> Iterator[Step]: ...
+
+
 @dataclass
 class Result:
     steps: list[Step] = field(default_factory=list)
@@ -80,19 +86,22 @@ class Result:
     known: set[Known] = field(default_factory=set)
     consequences: list[Difference] = field(default_factory=list)
     planned: int = 0
+    # The steps that twins have played on Temporal alone.
+    alone: int = 0
 
     @property
     def compared(self) -> int:
         """Counts the steps that were compared in full: not the one that ends the case early."""
-        return len(self.steps) - (bool(self.faults) or any(one.ends for one in self.known))
+        return max(0, len(self.steps) - self.alone - (bool(self.faults) or any(one.ends for one in self.known)))
 
 
 class Case:
     def __init__(self, servers: tuple[Server, Server], slowness: int) -> None:
         self.pace = Pace(slowness)
-        self.left, self.right = self.sides = Side(servers[0], self.pace), Side(servers[1], self.pace)
+        self.left, self.right = Side(servers[0], self.pace), Side(servers[1], self.pace)
+        self.sides = [self.left, self.right]
         self.pair = Pair(*self.sides)
-        self.scene = Scene(*self.sides)
+        self.scene = Scene(self.left, self.right)
 
     def play(self, source: Source) -> Result:
         result = Result(self.scene.steps)
@@ -120,10 +129,14 @@ class Case:
         self.pace.found = None
         label = f"step{len(self.scene.steps)}"
         # Steadfast goes first and is faster. So it shows the state that Temporal still has to reach.
-        right, left = (PLAYERS[step.op](side, step, label) for side in (self.right, self.left))
+        right = PLAYERS[step.op](self.right, step, label) if self.right in self.sides else None
+        left = PLAYERS[step.op](self.left, step, label)
         waiting = self.left.waiting.get(label)
         self.scene.refused[-1] = isinstance(waiting.call.answer() if waiting else left, Refusal)
         return left, right
+
+    def differences(self, step: Step, left: Answer, right: Answer) -> list[Difference]:
+        return self.pair.differences(step.op, step.name, left, right)
 
     def is_busy(self) -> bool:
         deadlines = (side.deadline() for side in self.sides)
@@ -140,7 +153,7 @@ class Case:
                 changed = looked
             if on_records and self.left.refresh_records() | self.right.refresh_records():
                 changed = looked
-            faults, known, rest = explain(self.scene, self.pair.differences(step.op, step.name, left, right))
+            faults, known, rest = explain(self.scene, self.differences(step, left, right))
             if faults or self.is_busy():
                 is_local, on_records, wait = False, True, LATE_S if faults and self.is_busy() else PATIENCE_S
             elif any(one.ends for one in known):

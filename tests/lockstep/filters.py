@@ -2,7 +2,6 @@
 
 import random
 
-import grpc
 from filter_generator import generate
 from filter_population import Population
 
@@ -12,8 +11,8 @@ FILTERS_PER_SEED = 5
 class Filters:
     """The same workflows on two servers. Threads may share it."""
 
-    def __init__(self, left: grpc.Channel, right: grpc.Channel) -> None:
-        self.sides = Population(left), Population(right)
+    def __init__(self, left: Population, right: Population) -> None:
+        self.sides = left, right
 
     def check(self, seed: int) -> list[str]:
         """Returns a line for each filter of the seed whose answers differ."""

@@ -4,7 +4,7 @@ import time
 
 from compare import Difference
 from normalise import show_duration
-from scene import Rules, Scene, Sort
+from scene import Rules, Scene, Sort, number_of
 from server import Message
 from views import Run, activity_deadlines
 
@@ -32,6 +32,14 @@ listed("Search attributes of a standalone activity", r"(closed )?activity\.\S+\[
 def attempt_timed_out(scene: Scene, found: Difference) -> bool:
     seen = states([*scene.earlier(found.name), scene.ours(found)], our_activity(scene, found).activity_id)
     return any(one.last_failure.HasField("timeout_failure_info") for one in seen)
+
+
+@listed("Request id of an imported standalone activity", r"solo_start error\.start_request_id = \w+ / -")
+def began_before_import(scene: Scene, found: Difference) -> bool:
+    ops = [step.op for step in scene.steps]
+    starts = [number_of(label) for label in scene.taken("solo_start")]
+    ids = [scene.steps[at - 1]["request"] or f"step{at}" for at in starts if "import" in ops[at:]]
+    return found.left in ids
 
 
 @listed("`TemporalPauseInfo`", r"(closed )?run\S*\[TemporalPauseInfo\] = \S+ / -")

@@ -162,7 +162,10 @@ def forgot_attempt_to_close(scene: Scene, found: Difference) -> bool:
     ends=True,
 )
 def repeats_start_of_closed_run(scene: Scene, found: Difference) -> bool:
-    return bool(scene.caller(found)["request"]) and not scene.theirs(found).is_open
+    """Twins send each open update again after their import."""
+    caller = scene.caller(found)
+    is_sent_again = any(step.op == "import" for step in takewhile(lambda one: one is not caller, reversed(scene.steps)))
+    return (bool(caller["request"]) or is_sent_again) and not scene.theirs(found).is_open
 
 
 @false_alarm(
@@ -225,11 +228,11 @@ def follows_refused_completion(scene: Scene, found: Difference) -> bool:
     ends=True,
 )
 def forgot_unstick(scene: Scene, found: Difference) -> bool:
-    """Temporal has refused a call since ResetStickyTaskQueue, and no task has completed."""
+    """Temporal has refused a call since ResetStickyTaskQueue, and no task has completed. An import sends one too."""
     marks = [
-        "refused" if refused else step.op
+        "refused" if refused else step.op.replace("import", "unstick")
         for step, refused in zip(scene.steps, scene.refused, strict=True)
-        if step.name == found.name
+        if step.name == found.name or step.op == "import"
     ]
     since = list(takewhile(lambda mark: mark != "unstick", reversed(marks)))
     return "unstick" in marks and "refused" in since and "complete" not in since

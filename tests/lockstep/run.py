@@ -10,16 +10,20 @@ from functools import partial
 from pathlib import Path
 
 from case import Case, Result, Source
+from filter_population import Population
 from filters import Filters
 from generate import Activities, Generator, Schedules
 from generate_deployments import Deployments
 from generate_nexus import Nexus
 from generate_rare import rare
+from generate_twins import WithCut
 from generate_workflows import Pauses, Workflows
+from mover import Mover
 from server import Server
 from shrink import shrink
 from side import Side
 from steps import parse_list, show_list
+from twins import TwinCase
 
 GENERATORS: dict[str, Callable[[int, Side], Generator]] = {
     "workflows": Workflows,
@@ -69,11 +73,22 @@ def areas_of(seed: int) -> list[str]:
 
 
 class Tester:
-    def __init__(self, left: str, right: str, has_filters: bool) -> None:
-        self.servers = Server(left, "lockstep-left"), Server(right, "lockstep-right")
-        for server in self.servers:
+    def __init__(self, servers: tuple[Server, Server], has_filters: bool, mover: Mover | None) -> None:
+        self.servers, self.mover, self.filters = servers, mover, None
+        for server in servers:
             server.prepare()
-        self.filters = Filters(*(server.channel for server in self.servers)) if has_filters else None
+        if has_filters:
+            left = Population(servers[0].channel)
+            self.filters = Filters(left, mover.move_population(left) if mover else Population(servers[1].channel))
+
+    def play(self, source: Source, slowness: int) -> Result:
+        return (TwinCase(self.mover, slowness) if self.mover else Case(self.servers, slowness)).play(source)
+
+    def source(self, area: str, text: str) -> Source:
+        if area == LISTS:
+            return lambda _: parse_list(text)
+        generator = partial(GENERATORS[area], int(text))
+        return (lambda side: WithCut(generator(side), f"{area} {text}")) if self.mover else generator
 
     def check(self, case: tuple[str, str]) -> Verdict:
         area, text = case
@@ -83,9 +98,8 @@ class Tester:
             for line in verdict.wrong_filters:
                 say(f"{verdict.name}: {line}")
             return verdict
-        source: Source = (lambda _: parse_list(text)) if area == LISTS else partial(GENERATORS[area], int(text))
         for slowness in SLOWNESS:
-            verdict.result = result = Case(self.servers, slowness).play(source)
+            verdict.result = result = self.play(self.source(area, text), slowness)
             if not result.faults:
                 break
             # `cargo xtask test` shows lines that begin with RETRIED, even if the step passes.
@@ -97,7 +111,7 @@ class Tester:
     def report(self, shrink_s: float, failures: list[tuple[str, Result]]) -> str:
         """Describes the shortest of some failures of one kind."""
         shortest = min((result for _, result in failures), key=lambda result: len(result.steps))
-        result = shrink(lambda steps: Case(self.servers, 1).play(lambda _: steps), shortest, shrink_s)
+        result = shrink(lambda steps: self.play(lambda _: steps, 1), shortest, shrink_s)
         lines = [
             f"== {result.faults[0].kind}: {', '.join(name for name, _ in failures)}",
             f"steps: {show_list(result.steps)}",
@@ -162,14 +176,20 @@ def main() -> int:
     parser.add_argument("--area", action="append", choices=AREAS, help="play only this part of each seed; repeatable")
     parser.add_argument("--jobs", type=int, default=12, help="cases at a time")
     parser.add_argument("--shrink", type=float, default=60, help="seconds of shrinking for each kind of difference")
+    parser.add_argument("--twins", metavar="PROGRAM", help="begin on Temporal alone, and import with this program")
     args = parser.parse_args()
-    lines = Path(__file__).with_name("cases.txt").read_text().splitlines() if args.stable else []
+    cases = Path(__file__).with_name("twins.txt" if args.twins else "cases.txt")
+    lines = cases.read_text().splitlines() if args.stable else []
     args.seeds += STABLE_SEEDS * args.stable
     work = [(area, str(seed)) for seed in args.seeds for area in args.area or areas_of(seed)]
     work += [(LISTS, line) for line in [*args.steps, *lines] if line and not line.startswith("#")]
     if not work:
         parser.error("nothing to play: give --seeds, --steps or --stable")
-    tester = Tester(args.left, args.right, any(area == "filters" for area, _ in work))
+    if any(("import" in [step.op for step in parse_list(text)]) != bool(args.twins) for text in args.steps):
+        parser.error("give --twins and the step `import -` together")
+    servers = Server(args.left, "lockstep-left"), Server(args.right, "lockstep-right")
+    mover = Mover(args.twins, *servers, ahead=min(args.jobs, len(work))) if args.twins else None
+    tester = Tester(servers, any(area == "filters" for area, _ in work), mover)
     verdicts: list[Verdict] = []
     kinds: dict[str, list[tuple[str, Result]]] = {}
     with ThreadPoolExecutor(args.jobs) as pool:

@@ -2,6 +2,7 @@
 
 import time
 from collections.abc import Callable
+from copy import copy
 from datetime import timedelta
 from typing import Any, NamedTuple
 
@@ -62,6 +63,12 @@ class Server:
         self.channel = grpc.insecure_channel(address, options)
         self.stub = service.WorkflowServiceStub(self.channel)
         self.operator = operator.OperatorServiceStub(self.channel)
+
+    def within(self, namespace: str) -> "Server":
+        """Returns another namespace of this server, on the same connection."""
+        other = copy(self)
+        other.namespace = namespace
+        return other
 
     def request(self, method: str, fields: Fields) -> Message:
         request = getattr(service, method + "Request")(**{"namespace": self.namespace, **fields})

@@ -21,11 +21,13 @@ class Pace:
     due: dict[str, int] = field(default_factory=dict)
     # Whether the polls of the current step got a task from the side that went first.
     found: bool | None = None
+    # Makes each time-out longer, so that it can outlast an import.
+    spare_s: int = 0
 
     @property
     def soon(self) -> timedelta:
         """A time-out that leaves room for a few steps."""
-        return timedelta(seconds=1 + self.slowness)
+        return timedelta(seconds=1 + self.slowness + self.spare_s)
 
     def pause(self) -> None:
         """Waits for an effect that no call can show."""
@@ -185,9 +187,9 @@ class Side:
             page = self.call("GetWorkflowExecutionHistory", execution=execution)  # A case fits in one page.
             runs[execution.run_id] = Run(described, [] if isinstance(page, Refusal) else list(page.history.events))
 
-    def read_activity(self, name: str) -> None:
+    def read_activity(self, name: str, run_id: str = "") -> None:
         parts = {f"include_{part}": True for part in ("input", "outcome", "heartbeat_details", "last_failure")}
-        described = self.call("DescribeActivityExecution", activity_id=self.prefix + name, **parts)
+        described = self.call("DescribeActivityExecution", activity_id=self.prefix + name, run_id=run_id, **parts)
         runs = self.activities[name]
         if isinstance(described, Refusal):
             runs.clear()

@@ -12,6 +12,9 @@ use std::process::{Command, ExitCode};
 
 const USUAL_SEEDS: &str = "1..100";
 
+/// Each case of the twins has its own namespace, and Temporal never frees its 4 MB of metrics.
+const SEEDS_PER_ROUND: usize = 50;
+
 const AREAS: [&str; 8] = [
     "workflows",
     "activities",
@@ -32,9 +35,12 @@ pub(crate) struct LockstepArgs {
     /// Play this list of steps, such as 'start a; poll a; complete a | timer t1'; repeatable
     #[arg(long)]
     steps: Vec<String>,
-    /// Play what CI plays: seeds for each area, and tests/lockstep/cases.txt
+    /// Play what CI plays: seeds for each area, and cases.txt or twins.txt of tests/lockstep
     #[arg(long, conflicts_with = "seeds")]
     stable: bool,
+    /// Begin each case on Temporal alone, import its namespace, and go on with both servers
+    #[arg(long)]
+    twins: bool,
     /// Play only this part of each seed; repeatable
     #[arg(long, value_parser = AREAS)]
     area: Vec<String>,
@@ -71,21 +77,65 @@ pub(crate) fn run(args: &LockstepArgs) -> Result<ExitCode, String> {
     if given.is_none() && !args.no_build {
         build()?;
     }
+    let program = given.unwrap_or_else(|| target_dir().join("debug/steadfast"));
+    let usual = (!args.stable && args.steps.is_empty()).then_some(USUAL_SEEDS);
+    let rounds = match args.seeds.as_deref().or(usual) {
+        Some(seeds) if args.twins => rounds(seeds)?.into_iter().map(Some).collect(),
+        seeds => vec![seeds.map(str::to_owned)],
+    };
+    let mut failed = 0;
+    for seeds in &rounds {
+        failed += usize::from(!play(args, &temporal, &program, seeds.as_deref())?);
+    }
+    if rounds.len() > 1 {
+        let passed = rounds.len() - failed;
+        say(&format!("twins: {passed} rounds passed, {failed} failed"));
+    }
+    Ok(ExitCode::from(u8::from(failed > 0)))
+}
+
+/// Splits seeds such as `7,20..300` into the lists that one Temporal server can play.
+fn rounds(text: &str) -> Result<Vec<String>, String> {
+    let mut seeds = Vec::new();
+    for part in text.split(',') {
+        let (first, last) = part.split_once("..").unwrap_or((part, part));
+        match (first.parse::<u32>(), last.parse()) {
+            (Ok(first), Ok(last)) if first <= last => {
+                seeds.extend((first..=last).map(|seed| seed.to_string()));
+            }
+            _ => return Err(format!("--seeds: {part} is no seed and no range of seeds")),
+        }
+    }
+    let rounds = seeds.chunks(SEEDS_PER_ROUND);
+    Ok(rounds.map(|round| round.join(",")).collect())
+}
+
+/// Starts both servers and runs the tester. Returns whether it passes.
+fn play(
+    args: &LockstepArgs,
+    temporal: &Path,
+    program: &Path,
+    seeds: Option<&str>,
+) -> Result<bool, String> {
+    let name = if args.twins { "twins" } else { "lockstep" };
     let left =
-        start_temporal(&temporal).map_err(|error| format!("the Temporal server: {error}"))?;
+        start_temporal(temporal, name).map_err(|error| format!("the Temporal server: {error}"))?;
     let settings = settings("both.conf").map_err(|error| format!("both.conf: {error}"))?;
     let mut options = vec!["--nodes", "1"];
     options.extend(settings.iter().map(String::as_str));
     let node = Cluster::with_options(
-        given.unwrap_or_else(|| target_dir().join("debug/steadfast")),
+        program.to_owned(),
         target_dir().join(format!("lockstep-{}", std::process::id())),
         &options,
     )?;
     let mut tester = tester(args);
     tester.args(["--left", &left.address, "--right", &node.addresses()]);
+    if args.twins {
+        tester.arg("--twins").arg(program);
+    }
+    tester.args(seeds.iter().flat_map(|seeds| ["--seeds", seeds]));
     match tester.status() {
-        Ok(status) if status.success() => Ok(ExitCode::SUCCESS),
-        Ok(_) => Ok(ExitCode::FAILURE),
+        Ok(status) => Ok(status.success()),
         Err(error) => Err(format!("{tester:?}: {error}")),
     }
 }
@@ -98,9 +148,9 @@ fn settings(file: &str) -> io::Result<Vec<String>> {
     Ok(text.lines().filter(is_setting).map(option).collect())
 }
 
-fn start_temporal(program: &Path) -> io::Result<DevServer> {
+fn start_temporal(program: &Path, name: &str) -> io::Result<DevServer> {
     let options = [settings("both.conf")?, settings("temporal.conf")?].concat();
-    DevServer::start(program, "lockstep", &options)
+    DevServer::start(program, name, &options)
 }
 
 fn python(file: &str) -> Command {
@@ -118,8 +168,6 @@ fn tester(args: &LockstepArgs) -> Command {
         .args(args.area.iter().flat_map(|area| ["--area", area]));
     if args.stable {
         command.arg("--stable");
-    } else if args.seeds.is_some() || args.steps.is_empty() {
-        command.args(["--seeds", args.seeds.as_deref().unwrap_or(USUAL_SEEDS)]);
     }
     command
 }

@@ -38,9 +38,9 @@ CHECKS = [
     Check("two-clusters", two_clusters.check_two_clusters, ["nginx"]),
     Check("kills", kills.check_kills, [str(TEMPORAL)]),
     Check("runbook", runbook.check_runbook, [str(TEMPORAL)]),
+    Check("security", security.check_security, []),
     Check("files", files.check_files, [str(TEMPORAL)]),
     Check("options", options.check_options, [str(TEMPORAL)]),
-    Check("security", security.check_security, []),
     Check("without-a-move", waits.check_waits_without_a_move, [str(TEMPORAL), "node"], is_long=True),
 ]
 
@@ -95,7 +95,7 @@ def main() -> int:
     parser.add_argument("names", nargs="*", help="run only the checks whose names begin with these texts")
     parser.add_argument("--long", action="store_true", help="use more runs, kills and nodes")
     parser.add_argument("--seed", type=int, default=1, help="chooses the moments of the kills")
-    parser.add_argument("--jobs", type=int, default=4, help="run this many checks at a time")
+    parser.add_argument("--jobs", type=int, default=5, help="run this many checks at a time")
     args = parser.parse_intermixed_args()
     named = [check for check in CHECKS if check.name.startswith(tuple(args.names))]
     checks = named if args.names else [check for check in CHECKS if args.long or not check.is_long]

@@ -86,6 +86,10 @@ fn real_processes(seed: u64) -> Vec<Step> {
         waits("golden suites", "golden --no-build"),
         waits("golden histories under leader kills", kills),
         waits("lockstep", "lockstep --no-build --stable --where-possible"),
+        waits(
+            "moving a namespace",
+            &format!("check-moving --no-build --seed {seed}"),
+        ),
         waits("web page", "check-page --no-build"),
     ];
     steps.extend(real_faults());
@@ -168,6 +172,7 @@ fn nightly() -> Vec<Step> {
         long_step("Raft pitfalls", "xtask pitfalls"),
         long_step("planted bugs", "xtask plant"),
         long_step("nightly lockstep", "xtask lockstep --seeds 1..1000"),
+        long_step("nightly moving", "xtask check-moving --long"),
         long_step("fuzzing", "xtask fuzz"),
     ];
     for (name, command) in [("simulation", "sim --release"), ("real faults", "jepsen")] {

@@ -178,6 +178,13 @@ def has_newer_or_no_revision(scene: Scene, found: Difference) -> bool:
     return any(int(found.left.strip("-") or 0) < int(found.right) <= one.revision_number for one in scene.routings())
 
 
+@listed("Routing of a queue that has no current or ramping version", r"routing\.update_time = \S+ / -")
+def current_version_lacks_queue(scene: Scene, found: Difference) -> bool:
+    versions = scene.left.workers.get(found.subject.removeprefix("queue "), [])
+    routed = [name for one in scene.routings() if (name := short_name(one.current_deployment_version))]
+    return bool(routed) and not {*routed} & {*versions}
+
+
 @listed("Versions in a list of deployments", r"dep_list\.latest_version_summary\.drainage_status = - / \w+")
 def has_described_status(scene: Scene, found: Difference) -> bool:
     record = scene.left.records.get(f"deployment {found.name}")

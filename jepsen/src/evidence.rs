@@ -127,6 +127,8 @@ pub struct Evidence {
     pub index: OnceLock<BTreeMap<String, usize>>,
     /// Runs of SDK workers that the SDK does not replay to the same commands, with the difference.
     pub replays: Vec<String>,
+    /// Whether the namespace has moved from another cluster. Such a run has no batch jobs.
+    pub has_moved: bool,
     /// Whether some workflows had not finished when the evidence was read.
     pub unended: bool,
     /// Virtual time during which clients sent requests.

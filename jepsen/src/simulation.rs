@@ -6,6 +6,7 @@
 mod clock;
 mod cluster;
 mod final_state;
+mod moving;
 mod nemesis;
 mod network;
 mod operator;

@@ -61,12 +61,21 @@ pub fn pair(caller: &Caller, number: u64) -> [JoinHandle<()>; 3] {
 /// Starts the clients that create schedules and batch jobs, and move the versions of a deployment. They
 /// begin nothing new after a moment, and end when all that they began has ended.
 pub fn automate(caller: &Caller, until: Instant) -> Vec<JoinHandle<()>> {
+    automate_with(caller, until, true)
+}
+
+/// As [`automate`], for a namespace that moves. Batch jobs cannot move.
+pub fn automate_without_batch_jobs(caller: &Caller, until: Instant) -> Vec<JoinHandle<()>> {
+    automate_with(caller, until, false)
+}
+
+fn automate_with(caller: &Caller, until: Instant, has_jobs: bool) -> Vec<JoinHandle<()>> {
     let schedules = (4_000..).zip(schedules::PLANS);
     let mut clients: Vec<_> = schedules
         .map(|(number, plan)| tokio::spawn(schedules::run(caller.fork(number), plan, until)))
         .collect();
     clients.push(tokio::spawn(versions::run(caller.fork(7_000), until)));
-    clients.push(tokio::spawn(batch_jobs::run(caller.fork(5_000), until)));
+    clients.extend(has_jobs.then(|| tokio::spawn(batch_jobs::run(caller.fork(5_000), until))));
     clients.push(tokio::spawn(nexus::run(caller.fork(5_500), until)));
     clients
 }

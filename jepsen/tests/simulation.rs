@@ -47,3 +47,18 @@ fn a_seed_tells_the_same_beside_other_seeds() {
     assert!(alone == beside[1], "seed 3 told another story");
     assert!(alone != beside[0]);
 }
+
+#[test]
+fn a_namespace_moves_between_two_clusters_under_faults() {
+    for seed in 1..4 {
+        let (lasts, load, recording) = (Duration::from_secs(24), Load::Moving, Recording::Off);
+        let verdict = simulate(RunOptions {
+            seed,
+            lasts,
+            load,
+            recording,
+        });
+        assert_eq!(verdict.violations, [], "seed {seed}");
+        assert!(verdict.runs > 20, "seed {seed} did little");
+    }
+}

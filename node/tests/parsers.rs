@@ -100,6 +100,9 @@ checks! {
     any_nexus_failure_is_read_or_refused NEXUS_FAILURE;
     any_nexus_url_is_read_or_refused NEXUS_URL;
     any_nexus_message_is_read_or_refused NEXUS_MESSAGE;
+    any_import_step_is_read_or_refused IMPORT_STEP;
+    any_import_file_is_read_or_refused IMPORT_FILE;
+    any_foreign_token_is_read_or_refused FOREIGN_TOKEN;
     any_log_file_is_read_or_refused LOG_FILE;
     any_state_file_is_read_or_refused STATE_FILE;
 }

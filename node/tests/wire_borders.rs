@@ -289,3 +289,25 @@ async fn a_request_with_a_chain_of_1000_failures_is_accepted() {
     raw.call(&path, request.concat().into()).await.unwrap();
     node.stop().await;
 }
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn the_lists_in_a_step_of_an_import_have_limits() {
+    use steadfast_proto::internal::admin::v1::{self as admin, import_request::Step};
+    let folder = tempfile::tempdir().unwrap();
+    let (node, raw) = start(folder.path()).await;
+    type Sized = fn(usize) -> Step;
+    let cases: [(Sized, usize); 2] = [
+        (|count| Step::Workflow(admin::ImportWorkflow { request_ids: vec![String::new(); count], ..Default::default() }), 10_000),
+        (|count| Step::Deployment(admin::ImportDeployment { versions: vec![Bytes::new(); count], ..Default::default() }), 1_000),
+    ];
+    for (step, limit) in cases {
+        for (count, expected) in [(limit, "is not being imported"), (limit + 1, "exceeds the limit")] {
+            let (namespace, step) = ("default".to_owned(), Some(step(count)));
+            let request = admin::ImportRequest { namespace, step, ..Default::default() };
+            let refused = raw.call("/steadfast.admin.v1.AdminService/Import", request.encode_to_vec().into());
+            let status = refused.await.unwrap_err();
+            assert!(status.message().contains(expected), "{count}: {status:?}");
+        }
+    }
+    node.stop().await;
+}

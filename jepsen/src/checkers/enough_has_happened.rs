@@ -39,7 +39,9 @@ pub(super) fn check(evidence: &Evidence) -> Vec<String> {
     if !answers().any(|answer| *answer == Answer::ActionsLeft(0)) {
         found.push("no schedule has ended".to_owned());
     }
-    if !answers().any(|answer| matches!(answer, Answer::Batch { completed: 1.., .. })) {
+    if !evidence.has_moved
+        && !answers().any(|answer| matches!(answer, Answer::Batch { completed: 1.., .. }))
+    {
         found.push("no batch job has operated".to_owned());
     }
     if !super::an_operation_ends_once::any_ended(evidence) {

@@ -104,6 +104,24 @@ impl NodeDirectory {
         all.into_iter().find(|access| access.shard.is_leader())
     }
 
+    /// Gives access to the running nodes of another directory, until [`NodeDirectory::close_all`].
+    pub(super) fn follow(&self, other: &NodeDirectory) {
+        let mut own = self.lock();
+        own.retain(|_, access| !access.life.is_cancelled());
+        for (id, access) in other.lock().iter() {
+            own.entry(*id).or_insert_with(|| NodeAccess {
+                life: access.life.child_token(),
+                ..access.clone()
+            });
+        }
+    }
+
+    pub(super) fn close_all(&self) {
+        std::mem::take(&mut *self.lock())
+            .values()
+            .for_each(|access| access.life.cancel());
+    }
+
     fn close(&self, id: u64) {
         if let Some(access) = self.lock().remove(&id) {
             access.life.cancel();

@@ -2,7 +2,9 @@
 
 use super::nemesis::Nemesis;
 use super::swarm::Swarm;
-use super::{Cluster, Met, Recording, Trace, final_state, in_virtual_time, panics};
+use super::{
+    Cluster, Met, NodeDirectory, Recording, Trace, final_state, in_virtual_time, moving, panics,
+};
 use crate::checkers;
 use crate::evidence::{Evidence, Violation};
 use crate::workload::{self, Caller, Client, Transport};
@@ -34,6 +36,8 @@ pub enum Load {
     /// Most clients only read: a little more than 20 calls a second, few of which create work for
     /// workers.
     Looking,
+    /// The drawn load begins on another cluster, and its namespace moves. There are no batch jobs.
+    Moving,
 }
 
 const LOOKING: (u64, u64) = (2, 6);
@@ -113,6 +117,7 @@ async fn simulate_seed(options: RunOptions, trace: Trace, looks: Arc<AtomicU64>)
     trace.line(|| format!("{swarm:?}"));
     let mut evidence = Evidence {
         lasted: options.lasts,
+        has_moved: options.load == Load::Moving,
         ..Evidence::default()
     };
     let result = collect_evidence(options, &swarm, &mut chance, &trace, looks, &mut evidence).await;
@@ -151,10 +156,15 @@ async fn collect_evidence(
     let cluster = Cluster::start_sized(options.seed, swarm.nodes, swarm.sizes, trace)
         .await
         .map_err(|error| Violation::new("nodes_start", error.to_string()))?;
-    let directory = cluster.nodes().clone();
+    let moves = options.load == Load::Moving;
+    let directory = if moves {
+        NodeDirectory::default()
+    } else {
+        cluster.nodes().clone()
+    };
     let caller = Caller::new(
         chance.random(),
-        Transport::Decoded(directory),
+        Transport::Decoded(directory.clone()),
         swarm.habits,
         trace,
     );
@@ -164,7 +174,7 @@ async fn collect_evidence(
     let mut nemesis = Nemesis::new(cluster, swarm.clone(), nemesis_chance, trace);
     nemesis.looks = looks;
     // Depends on the seed itself, not on `chance`, so that the drawn values stay the same.
-    if options.seed.is_multiple_of(UPGRADES_EVERY) && !swarm.only_leaders_clock {
+    if options.seed.is_multiple_of(UPGRADES_EVERY) && !swarm.only_leaders_clock && !moves {
         nemesis.begin_upgrade();
     }
     let until = Instant::now() + options.lasts;
@@ -174,12 +184,35 @@ async fn collect_evidence(
         .collect();
     let onlookers = swarm.clients..swarm.clients + swarm.onlookers;
     clients.extend(onlookers.map(|number| tokio::spawn(client(number).look(until))));
-    clients.extend(workload::automate(&caller, until));
+    if moves {
+        clients.extend(workload::automate_without_batch_jobs(&caller, until));
+        let moves_at = until - options.lasts * 2 / 3;
+        Box::pin(moving::run(
+            options.seed,
+            swarm,
+            (&directory, &mut nemesis),
+            moves_at,
+            trace,
+        ))
+        .await?;
+    } else {
+        clients.extend(workload::automate(&caller, until));
+    }
     let result = nemesis.run(until).await;
     let result = match result {
         Ok(()) => check_liveness(&mut nemesis, &caller, clients).await,
         Err(violation) => Err(violation),
     };
+    conclude(result, nemesis, &caller, evidence).await
+}
+
+/// Adds the records of the nemesis and the final state to the evidence.
+async fn conclude(
+    result: Result<(), Violation>,
+    mut nemesis: Nemesis,
+    caller: &Caller,
+    evidence: &mut Evidence,
+) -> Result<(), Violation> {
     let happened = nemesis.happened.iter();
     evidence.faults = happened
         .map(|(fault, times)| (format!("{fault:?}"), *times))
@@ -193,9 +226,9 @@ async fn collect_evidence(
     evidence.logs = nemesis.logs.clone();
     evidence.shortened.clone_from(&nemesis.shortened);
     let result = match result {
-        Ok(()) => final_state::read(&mut nemesis, &caller, evidence).await,
+        Ok(()) => final_state::read(&mut nemesis, caller, evidence).await,
         Err(violation) if violation.checker == WORK_ENDS => {
-            evidence.unended = final_state::read_unended(&nemesis, &caller, evidence).await?;
+            evidence.unended = final_state::read_unended(&nemesis, caller, evidence).await?;
             Err(violation)
         }
         Err(violation) => Err(violation),

@@ -22,6 +22,7 @@ mod settings;
 mod standalone;
 mod workflow;
 
+pub use crate::search_attribute::removes_attribute;
 pub(crate) use foreign_token::foreign_claim;
 pub use foreign_token::{ForeignTask, callback_token, stays_inside};
 

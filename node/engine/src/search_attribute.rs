@@ -191,7 +191,7 @@ fn set_type(payload: &mut Payload, value_type: IndexedValueType) {
 
 /// Returns whether a value removes its attribute. Null and an empty list do.
 #[must_use]
-pub(crate) fn removes_attribute(payload: &Payload) -> bool {
+pub fn removes_attribute(payload: &Payload) -> bool {
     let encoding = payload
         .metadata
         .get("encoding")

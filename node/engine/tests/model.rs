@@ -17,6 +17,7 @@ mod deployments;
 mod details;
 mod each_step;
 mod emptied;
+mod imports;
 mod kinds;
 mod mutations;
 mod nexus;

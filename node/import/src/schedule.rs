@@ -60,6 +60,18 @@ async fn describe(server: &Server, id: &str) -> Result<Option<Description>, Erro
     )
 }
 
+/// Temporal's future times begin with the first that it has not taken. Those of Steadfast begin now.
+async fn describe_original(pass: &Pass<'_>, id: &str) -> Result<Option<Description>, Error> {
+    let mut described = describe(pass.source, id).await?;
+    let info = described.as_mut().and_then(|it| it.info.as_mut());
+    if let Some(next) = info.and_then(|it| it.future_action_times.first_mut())
+        && let Some(exported) = waiting::export(pass, id).await?
+    {
+        *next = Timestamp(exported.taken_until.saturating_add(1)).to_proto();
+    }
+    Ok(described)
+}
+
 async fn patch(
     source: &Server,
     id: &str,
@@ -142,13 +154,13 @@ pub(crate) async fn copy_all(pass: &Pass<'_>) -> Result<Vec<Named>, Error> {
 }
 
 async fn copy(pass: &Pass<'_>, id: &str) -> Result<Vec<Named>, Error> {
-    let mut original = describe(pass.source, id).await?;
+    let mut original = describe_original(pass, id).await?;
     if let Some(running) = original.as_ref().filter(|it| !state_of(it).paused)
         && let Some(next) = next_action_at(running)
     {
         if pass.options.pause_schedules && pass.mode == Mode::Copy {
             pause(pass.source, id, running, next).await?;
-            original = describe(pass.source, id).await?;
+            original = describe_original(pass, id).await?;
         } else {
             pass.note("Schedules still act in the source, and a worker there would repeat their work. Import with --pause-schedules before the release.");
         }

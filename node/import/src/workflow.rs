@@ -144,7 +144,7 @@ pub(crate) async fn visit(
             }
         }
         (Mode::Compare, None) if proof.is_none() => Err(Error::Refused(format!(
-            "it is not copied: the import has not ended, or {MOVED_ON}"
+            "it is not copied: it cannot move, the import has not ended, or {MOVED_ON}"
         ))),
         (Mode::Compare, None) => copy_own_progress(pass, run, &original, findings).await,
     };

@@ -1,9 +1,6 @@
 //! Parses a list filter, and searches a small state with it.
 
-#[path = "../../engine/tests/workflows/memory.rs"]
-mod memory;
-
-use memory::Memory;
+use super::memory::Memory;
 use std::sync::LazyLock;
 use steadfast_engine::id::ExecutionKind;
 use steadfast_engine::mutation::{ProposalId, Proposed};

@@ -2,6 +2,10 @@
 
 #[path = "filter.rs"]
 mod filter;
+#[path = "imports.rs"]
+mod imports;
+#[path = "../../engine/tests/workflows/memory.rs"]
+mod memory;
 #[path = "nexus.rs"]
 mod nexus;
 #[path = "times.rs"]
@@ -132,4 +136,22 @@ pub const NEXUS_MESSAGE: Target = Target {
     name: "nexus_message",
     read: |input| text(input, nexus::messages),
     samples: || texts(nexus::MESSAGES),
+};
+
+pub const IMPORT_STEP: Target = Target {
+    name: "import_step",
+    read: imports::step,
+    samples: imports::steps,
+};
+
+pub const IMPORT_FILE: Target = Target {
+    name: "import_file",
+    read: imports::file,
+    samples: imports::files,
+};
+
+pub const FOREIGN_TOKEN: Target = Target {
+    name: "foreign_token",
+    read: imports::token,
+    samples: imports::tokens,
 };

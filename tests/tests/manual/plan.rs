@@ -90,6 +90,10 @@ const NOT_RUN: &[(&str, &str)] = &[
     ("cargo xtask", BUILDS),
     ("cargo run", BUILDS),
     (
+        "steadfast import",
+        "it needs a second server; `cargo xtask check-moving` runs it",
+    ),
+    (
         "cargo new greeter",
         "the test `hello_world` runs this project's program",
     ),

@@ -25,7 +25,7 @@ enum Needs {
 fn needs(service: &str, name: &str) -> Needs {
     let begins = |words: &str| words.split(' ').any(|word| name.starts_with(word));
     let is = |words: &str| words.split(' ').any(|word| name == word);
-    if service.ends_with("AdminService") && !is("ListTaskQueues") {
+    if service.ends_with("AdminService") && !is("ListTaskQueues Export") {
         return Needs::System(match name {
             "GetApiKey" => &[],
             "Status" | "Health" | "Digest" | "GetConfig" | "Overview" => READERS,
@@ -46,7 +46,7 @@ fn needs(service: &str, name: &str) -> Needs {
         {
             Needs::Namespace(&["worker", "write", "admin"])
         }
-        () if begins("Get List Describe Count Scan Query Poll Fetch Validate") => {
+        () if begins("Get List Describe Count Scan Query Poll Fetch Validate Export") => {
             Needs::Namespace(READERS)
         }
         () => Needs::Namespace(WRITERS),

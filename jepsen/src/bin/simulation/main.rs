@@ -13,7 +13,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 use steadfast_jepsen::profile::SIMULATION_NIGHTLY;
 use steadfast_jepsen::program::{exit_code, say};
-use steadfast_jepsen::simulation::SITUATIONS;
+use steadfast_jepsen::simulation::{Load, SITUATIONS};
 
 /// The product's binary uses the same allocator.
 #[global_allocator]
@@ -57,6 +57,9 @@ struct Arguments {
     /// Measure how fast one core simulates seeds with three nodes
     #[arg(long, conflicts_with_all = ["seed", "profile", "jobs", "bound", "check_determinism"])]
     speed: bool,
+    /// Begin each seed on another cluster, and import its namespace under faults
+    #[arg(long = "move", conflicts_with_all = ["profile", "speed"])]
+    moves: bool,
     /// Write the trace to this file
     #[arg(long, requires = "seed")]
     trace: Option<std::path::PathBuf>,
@@ -112,6 +115,11 @@ impl Arguments {
             done: BTreeSet::new(),
             most: self.most.unwrap_or(u64::MAX),
             lasts: Duration::from_secs(self.ticks),
+            load: if self.moves {
+                Load::Moving
+            } else {
+                Load::Drawn
+            },
             jobs: self.jobs.unwrap_or(cores),
             bound: self.bound,
             all_twice: self.check_determinism,

@@ -27,6 +27,7 @@ pub(crate) struct Seeds {
     /// Limits the number of seeds that start.
     pub(crate) most: u64,
     pub(crate) lasts: Duration,
+    pub(crate) load: Load,
     pub(crate) jobs: usize,
     /// No seed starts after this time.
     pub(crate) bound: Option<Duration>,
@@ -152,7 +153,12 @@ impl Seeds {
 
     fn again(&self, seed: u64) -> String {
         let ticks = self.lasts.as_secs();
-        format!("cargo xtask sim --seed {seed} --ticks {ticks}")
+        let moves = if self.load == Load::Moving {
+            " --move"
+        } else {
+            ""
+        };
+        format!("cargo xtask sim --seed {seed} --ticks {ticks}{moves}")
     }
 
     fn one(&self, seed: u64, looks: &Arc<AtomicU64>) -> Outcome {
@@ -161,7 +167,7 @@ impl Seeds {
         let options = RunOptions {
             seed,
             lasts: self.lasts,
-            load: Load::Drawn,
+            load: self.load,
             recording: if keep {
                 Recording::Kept
             } else {

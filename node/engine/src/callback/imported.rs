@@ -66,7 +66,12 @@ impl Callbacks<'_, '_> {
                     self.put(callback);
                 }
                 None if has_ended || !may_wait => self.remove(&callback),
-                Some(_) | None => {}
+                Some(info) => {
+                    callback.registered_at =
+                        time(info.registration_time.as_ref()).unwrap_or(callback.registered_at);
+                    self.put(callback);
+                }
+                None => {}
             }
         }
         Ok(())

@@ -30,7 +30,8 @@ pub(crate) fn find_namespace(set: &WriteSet<'_>, name: &str) -> Result<StoredNam
         let (namespace, state) = (name.to_owned(), namespace.state);
         return Err(Refusal::NamespaceInvalidState { namespace, state }.into());
     }
-    if namespace.is_importing() {
+    // During the release, the first schedules already start their workflows.
+    if namespace.is_held() {
         return Err(Refusal::FailedPrecondition(namespace.importing_text()).into());
     }
     Ok(namespace)

@@ -21,6 +21,7 @@ use crate::import::{decode, invalid, time};
 use crate::read::namespace::by_name;
 use crate::read::target::locate;
 use crate::reply::{Fault, Stop};
+use crate::search_attribute::removes_attribute;
 use crate::tables::large_part::MEMO;
 use crate::tables::{
     CloseState, ParentRef, PauseFields, Record, RoutingTarget, Run, WriteSet, keys,
@@ -28,6 +29,7 @@ use crate::tables::{
 use crate::time::Timestamp;
 use crate::visibility::stored_form;
 use bytes::Bytes;
+use std::sync::Arc;
 use steadfast_proto::internal::admin::v1::ImportWorkflow;
 use steadfast_proto::temporal::enums::v1::{EventType, WorkflowExecutionStatus as Status};
 use steadfast_proto::temporal::history::v1::{
@@ -141,6 +143,13 @@ fn open<'set, 'tables>(
     run.original_started_at = time(first.event_time.as_ref()).unwrap_or(original.started_at);
     let mut execution = Execution::new(set, run)?;
     execution.is_new = true;
+    // The source has promised these callbacks, whatever the setting is here.
+    if original
+        .described
+        .is_some_and(|it| !it.callbacks.is_empty())
+    {
+        Arc::make_mut(&mut execution.limits).callbacks.on_updates = true;
+    }
     execution.begin_versioning()?;
     execution.as_of(original.started_at, |execution| {
         execution.add_callbacks(&opening.request_id, &opening.started.completion_callbacks);
@@ -221,6 +230,9 @@ impl Execution<'_, '_> {
             time(info.execution_time.as_ref()).unwrap_or(run.times.execution_at);
         run.state_transitions = transitions_before(info.state_transition_count) + 1;
         run.search_attributes = stored_form(info.search_attributes.as_ref());
+        // Temporal also describes the attributes that were cleared.
+        run.search_attributes
+            .retain(|_, value| !removes_attribute(value));
         if let Some(memo) = &info.memo {
             MEMO.replace(run, Some(memo.clone()));
         }

@@ -96,6 +96,7 @@ pub fn export_schedule(progress: &ScheduleProgress) -> ExportResponse {
     });
     ExportResponse {
         actions: starts.chain(backfills).collect(),
+        taken_until: progress.taken_until.0,
         ..ExportResponse::default()
     }
 }

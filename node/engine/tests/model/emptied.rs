@@ -91,6 +91,7 @@ impl Walk {
             match due.kind {
                 DueKind::NamespaceDeletion { .. } => true,
                 DueKind::Retention
+                | DueKind::Import(_)
                 | DueKind::Repair { .. }
                 | DueKind::RouteTasks(_)
                 | DueKind::RouteActivities { .. }
@@ -103,7 +104,7 @@ impl Walk {
     }
 
     /// Proposes a mutation, and does the duties that follow.
-    fn settle(&mut self, mutation: Mutation) {
+    pub(super) fn settle(&mut self, mutation: Mutation) {
         let (mut next, since) = (Some(mutation), self.now);
         while let Some(mutation) = next {
             assert!(self.step < STEPS_MAX, "{mutation:?} does not end");
@@ -123,12 +124,14 @@ impl Walk {
     }
 
     fn delete_runs(&mut self) {
+        self.abort_copy();
         while let Some(deletion) = self.next_deletion() {
             self.settle(deletion);
         }
     }
 
-    fn delete_namespaces(&mut self) {
+    pub(super) fn delete_namespaces(&mut self) {
+        self.abort_copy();
         let records = self.memory.0.values().cloned().collect::<Vec<_>>();
         for record in &records {
             if let Record::NexusEndpoint(endpoint) = &**record {
@@ -145,7 +148,7 @@ impl Walk {
     }
 
     /// Describes the records that may not stay, and the violations of the invariants.
-    fn faults(&self, may_stay: impl Fn(&Record) -> bool) -> Vec<String> {
+    pub(super) fn faults(&self, may_stay: impl Fn(&Record) -> bool) -> Vec<String> {
         let records = self.memory.0.values().filter(|it| !may_stay(it));
         let left = records.map(|it| format!("{:.200}", format!("{it:?}")));
         left.chain(self.strict_violations()).collect()
@@ -154,7 +157,7 @@ impl Walk {
 
 /// Returns whether a record belongs to no namespace that can be deleted. A deleted schedule leaves a
 /// record without contents for one retention.
-fn is_of_cluster(record: &Record) -> bool {
+pub(super) fn is_of_cluster(record: &Record) -> bool {
     match record {
         Record::Namespace(namespace) => namespace.number == NamespaceNumber(1),
         Record::NamespaceName(number) => *number == 1,
@@ -168,10 +171,11 @@ fn is_of_cluster(record: &Record) -> bool {
 }
 
 /// Returns whether a namespace without runs can have a record.
-fn is_of_empty_namespace(record: &Record) -> bool {
+pub(super) fn is_of_empty_namespace(record: &Record) -> bool {
     match record {
         Record::Namespace(_)
         | Record::NamespaceName(_)
+        | Record::Import(_)
         | Record::NexusEndpoint(_)
         | Record::NexusEndpointName(_)
         | Record::QueueConfig(_)

@@ -33,7 +33,7 @@ impl Walk {
         {
             return Mutation::DeliverMessage(message);
         }
-        if let Some(mutation) = self.nexus_mutation() {
+        if let Some(mutation) = self.import_step().or_else(|| self.nexus_mutation()) {
             return mutation;
         }
         if let Some(mutation) = self.callback_or_pause() {

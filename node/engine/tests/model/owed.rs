@@ -49,6 +49,10 @@ fn has_waited(before: &Memory, mutation: &Mutation, key: &[u8]) -> bool {
 
 impl OwedCalls {
     pub(crate) fn note(&mut self, before: &Memory, mutation: &Mutation, changes: &Changes) {
+        // A copy owes what its original does.
+        if matches!(mutation, Mutation::Import(_)) {
+            return;
+        }
         for (key, change) in changes {
             match (change.as_deref(), before.0.get(key).map(|it| &**it)) {
                 (Some(Record::Callback(it)), _) if it.attempt > 0 => self.settled.insert(url(it)),

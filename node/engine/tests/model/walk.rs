@@ -16,7 +16,7 @@ use steadfast_engine::read::namespace::meta;
 use steadfast_engine::rules::Rule;
 use steadfast_engine::tables::{Changes, Record, keys};
 use steadfast_engine::time::Span;
-use steadfast_engine::{Applied, ENGINE_VERSION, Reply, Timestamp, apply, resume};
+use steadfast_engine::{Applied, ENGINE_VERSION, Refusal, Reply, Timestamp, apply, resume};
 use steadfast_proto::temporal::enums::v1::{EventType, IndexedValueType};
 use steadfast_proto::temporal::history::v1::History;
 use xxhash_rust::xxh3::Xxh3;
@@ -46,7 +46,7 @@ pub(crate) struct Walk {
     pub(crate) digests: Vec<u64>,
     /// No rule that leaves records or callers behind has changed an execution.
     is_strict: bool,
-    owed: OwedCalls,
+    pub(crate) owed: OwedCalls,
 }
 
 impl Walk {
@@ -121,6 +121,10 @@ impl Walk {
 
     /// Applies a mutation.
     pub(crate) fn propose(&mut self, mutation: Mutation) {
+        drop(self.answer(mutation));
+    }
+
+    pub(crate) fn answer(&mut self, mutation: Mutation) -> Result<Reply, Refusal> {
         self.step += 1;
         self.now = self.now.after(Span::millis(self.number(40)));
         let mut entropy = [0; 16];
@@ -143,6 +147,7 @@ impl Walk {
         if let Some(follower) = &mut self.follower {
             crate::model::each_step::follow(follower, &proposed, &applied);
         }
+        let reply = applied.reply.clone();
         self.record_applied(applied, &proposed.mutation);
         if self.step.is_multiple_of(WHOLE_STATE_EVERY) {
             self.check_all();
@@ -150,6 +155,7 @@ impl Walk {
         if self.step.is_multiple_of(DIGEST_EVERY) {
             self.digests.push(digest(&self.memory));
         }
+        reply
     }
 
     fn record_applied(&mut self, applied: Applied, mutation: &Mutation) {

@@ -34,6 +34,10 @@ pub(crate) fn restore(memory: &mut Memory, cluster_id: &str) -> usize {
             Record::Run(run) if run.close.is_none() && run.quarantined.is_empty() => run,
             _ => continue,
         };
+        // The workers of a copy that is held are those of its source.
+        if steadfast_engine::read::namespace::by_number(&*memory, run.run.namespace).unwrap().is_some_and(|it| it.is_importing()) {
+            continue;
+        }
         assert!(run.sticky.is_none(), "no worker has it in its cache");
         if let Some(task) = &run.workflow_task {
             assert!(!task.sticky);

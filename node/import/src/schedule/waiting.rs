@@ -51,14 +51,8 @@ struct Start {
 /// Returns a step that has only the actions. `count` is the size of the buffer in the description.
 pub(super) async fn read(pass: &Pass<'_>, id: &str, count: i64) -> Result<ImportSchedule, Error> {
     let mut step = ImportSchedule::default();
-    if pass.access == Access::Steadfast {
-        let request = ExportRequest {
-            namespace: pass.source.namespace(),
-            schedule_id: id.to_owned(),
-            ..Default::default()
-        };
-        let answer: Option<ExportResponse> = found(pass.source.call(request).await)?;
-        (step.actions, step.all_actions_wait) = (answer.unwrap_or_default().actions, true);
+    if let Some(exported) = export(pass, id).await? {
+        (step.actions, step.all_actions_wait) = (exported.actions, true);
     } else if count > 0 {
         if count >= BACKFILLED_MAX {
             let reason = "so many actions wait that a backfill may be under way; wait until they have started";
@@ -71,6 +65,19 @@ pub(super) async fn read(pass: &Pass<'_>, id: &str, count: i64) -> Result<Import
         }
     }
     Ok(step)
+}
+
+/// Returns `None` unless the source is Steadfast, and has the schedule.
+pub(super) async fn export(pass: &Pass<'_>, id: &str) -> Result<Option<ExportResponse>, Error> {
+    let request = ExportRequest {
+        namespace: pass.source.namespace(),
+        schedule_id: id.to_owned(),
+        ..Default::default()
+    };
+    match pass.access {
+        Access::Steadfast => found(pass.source.call(request).await),
+        Access::TemporalAdmin | Access::Public => Ok(None),
+    }
 }
 
 async fn of_scheduler(pass: &Pass<'_>, id: &str) -> Result<Option<Vec<ImportAction>>, Error> {

@@ -2,6 +2,7 @@
 
 use super::Described;
 use steadfast_engine::Timestamp;
+use steadfast_engine::import::removes_attribute;
 use steadfast_engine::time::Span;
 use steadfast_proto::temporal::common::v1::RetryPolicy;
 use steadfast_proto::temporal::enums::v1::{
@@ -30,7 +31,16 @@ pub(crate) fn agree<T: PartialEq>(original: Option<T>, copy: Option<T>) -> bool 
 pub(super) fn difference(original: &Described, copy: &Described) -> Option<&'static str> {
     let (info, other) = (&original.info, &copy.info);
     let memo = |it: &Described| it.info.memo.clone().unwrap_or_default();
-    let attributes = |it: &Described| it.info.search_attributes.clone().unwrap_or_default();
+    let attributes = |it: &Described| {
+        let mut fields = it
+            .info
+            .search_attributes
+            .clone()
+            .unwrap_or_default()
+            .indexed_fields;
+        fields.retain(|_, value| !removes_attribute(value));
+        fields
+    };
     let version = |it: &Described| {
         let shown = it.info.versioning_info.clone().unwrap_or_default();
         (

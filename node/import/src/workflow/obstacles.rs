@@ -1,8 +1,10 @@
 //! Says why a run cannot move, as far as its description shows.
 
-use super::{Described, compare};
+use super::{Described, compare, history::Reader};
+use crate::executions::Named;
 use crate::pass::{Mode, Pass};
 use crate::server::{Error, found};
+use steadfast_engine::event::Attributes;
 use steadfast_engine::outgoing::SYSTEM_CALLBACK_URL;
 use steadfast_engine::tables::Limits;
 use steadfast_proto::temporal::common::v1::callback::Variant;
@@ -24,22 +26,52 @@ pub(super) async fn check(pass: &Pass<'_>, described: &Described) -> Result<(), 
     if let Some(reason) = own_obstacle(pass, described) {
         return Err(Error::Refused(reason));
     }
-    // A copy meets the same refusal in the cluster.
-    if pass.mode == Mode::Check && ![&pass.namespace_id, ""].contains(&&*info.parent_namespace_id) {
+    // A copy meets the same refusals in the cluster.
+    if pass.mode == Mode::Check {
+        check_relatives(pass, described).await?;
+    }
+    Ok(())
+}
+
+async fn check_relatives(pass: &Pass<'_>, described: &Described) -> Result<(), Error> {
+    let is_missing = async |namespace: &str, id: &str| {
         let request = DescribeNamespaceRequest {
-            id: info.parent_namespace_id.clone(),
+            namespace: namespace.to_owned(),
+            id: id.to_owned(),
             ..Default::default()
         };
-        if found(
-            pass.target
-                .call::<_, DescribeNamespaceResponse>(request)
-                .await,
-        )?
-        .is_none()
+        Ok::<_, Error>(
+            found(
+                pass.target
+                    .call::<_, DescribeNamespaceResponse>(request)
+                    .await,
+            )?
+            .is_none(),
+        )
+    };
+    let parent = &described.info.parent_namespace_id;
+    if ![&pass.namespace_id, ""].contains(&&**parent) && is_missing("", parent).await? {
+        return Err(Error::Refused(format!(
+            "its parent is in the namespace with the id {parent}; import that one too"
+        )));
+    }
+    let children = &described.rest.pending_children;
+    if children.is_empty() {
+        return Ok(());
+    }
+    // Only the events name the namespace of a child.
+    let run = Named::workflow(described.info.execution.clone().unwrap_or_default());
+    let mut events = Reader::new(pass.source, &run, &described.info);
+    while let Some(event) = found(events.next().await)?.flatten() {
+        if let Some(Attributes::StartChildWorkflowExecutionInitiatedEventAttributes(child)) =
+            event.attributes
+            && ![&*pass.source.namespace(), ""].contains(&&*child.namespace)
+            && children.iter().any(|it| it.initiated_id == event.event_id)
+            && is_missing(&child.namespace, "").await?
         {
             return Err(Error::Refused(format!(
-                "its parent is in the namespace with the id {}; import that one too",
-                info.parent_namespace_id
+                "it waits for a workflow in the namespace {}; import that one too",
+                child.namespace
             )));
         }
     }

@@ -101,6 +101,8 @@ impl Execution<'_, '_> {
                 None if must_agree => {
                     return wrong("its activity has no end, but the description does not show it");
                 }
+                // The task that closed the run has cancelled it.
+                None if original.described.is_some() => continue,
                 None => {}
             }
             check_id(

@@ -58,6 +58,9 @@ impl Execution<'_, '_> {
                     !outline.has_had_task || outline.needs_task && !self.run.is_paused();
             }
         }
+        if self.run.workflow_task.is_none() && !self.run.first_task_pending && !self.run.is_paused() {
+            self.replay_rejections()?;
+        }
         for needed in pending::needed_by_run(&self.run) {
             if let Needed::Due(at, kind) = needed {
                 self.add_due(at, kind);
@@ -104,7 +107,8 @@ impl Execution<'_, '_> {
     ) -> WorkflowTask {
         let events = &original.outline.task;
         let at = |index: usize| time(events[index].event_time.as_ref()).unwrap_or_default();
-        let mut task = self.waiting_task(events[0].event_id, at(0), shown);
+        let scheduled_at = time(shown.and_then(|it| it.scheduled_time.as_ref()));
+        let mut task = self.waiting_task(events[0].event_id, scheduled_at.unwrap_or(at(0)), shown);
         if let Some(event) = events.get(1)
             && let Some(Attributes::WorkflowTaskStartedEventAttributes(started)) = &event.attributes
         {

@@ -3,6 +3,7 @@
 use super::super::Execution;
 use super::table;
 use crate::event::Attributes;
+use crate::effect::UpdateEnd;
 use crate::reply::Fault;
 use crate::tables::{UpdateState, keys};
 use crate::transition::ABSENT;
@@ -125,6 +126,17 @@ impl Execution<'_, '_> {
         self.run.updates.completed += 1;
         self.put_update(&update_id, update);
         self.end_update_callbacks(&update_id, None)
+    }
+
+    /// A rejection leaves no event. An admitted update that no task will carry was rejected.
+    pub(in crate::execution) fn replay_rejections(&mut self) -> Result<(), Fault> {
+        for open in self.open_updates()? {
+            if open.update.state.is_unanswered() {
+                let end = UpdateEnd::Rejected(Box::default());
+                self.drop_update(open.key, &open.update_id, &open.update, end)?;
+            }
+        }
+        Ok(())
     }
 
     /// Takes over an update of the base run. An admitted event carries the update to the worker, so no

@@ -46,7 +46,13 @@ impl OpenSchedule<'_, '_> {
         }
         for action in &given.actions {
             match action.until {
-                None => self.buffer(start_of(action)),
+                None => {
+                    if !action.manual {
+                        self.progress.taken_until =
+                            self.progress.taken_until.max(Timestamp(action.actual));
+                    }
+                    self.buffer(start_of(action));
+                }
                 Some(_) if self.progress.backfills.len() == BACKFILLS_MAX => {
                     return Err(invalid(format!(
                         "it has more than {BACKFILLS_MAX} backfills"

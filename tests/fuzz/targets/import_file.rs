@@ -1,0 +1,3 @@
+#![no_main]
+
+steadfast_fuzz::target!(IMPORT_FILE);

@@ -156,6 +156,18 @@ class Runbook:
         self.run(last_copy).refused()
         require_equal(self.target.result("activity-0"), "paid", "the result after a late import")
 
+    def grow(self, line: str, release: str) -> None:
+        """Moves the namespace on to the second cluster, while its schedule acts."""
+        second = Api(self.b.access, self.target.namespace)
+        self.run(line).succeeded()
+        self.run(f"{line} --pause-schedules").succeeded()
+        # The copy has to catch up on the actions of these seconds.
+        due = int(time.time()) + 2
+        wait_for(lambda: time.time() > due, True, "the time of the next actions")
+        self.run(release.replace("a:7233", "b:7233")).succeeded()
+        require_same(snapshot(second, STEADY), snapshot(self.target, STEADY))
+        self.require_each_tick_once(second)
+
     def go_back(self, line: str) -> None:
         before = snapshot(self.source, STEADY)
         self.run(line).succeeded()
@@ -196,8 +208,7 @@ def check_runbook(rig: Rig, temporal: Callable[[], Access]) -> None:
     book.copy(last_copy)
     book.release(release, last_copy)
 
-    book.run(growth).succeeded()
-    require_same(snapshot(Api(book.b.access, "runbook"), STEADY), snapshot(book.target, STEADY))
+    book.grow(growth, release)
 
     # An abort must not remove a namespace that serves. The way back after the release deletes it first.
     book.run(way_back).refused()

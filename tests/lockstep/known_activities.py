@@ -42,6 +42,15 @@ def began_before_import(scene: Scene, found: Difference) -> bool:
     return found.left in ids
 
 
+@listed(
+    "Cancel request of an imported standalone activity",
+    r"(closed activity|solo_result|solo_watch)\.\S*canceled_failure_info\.identity = tester / -",
+)
+def was_cancelled_before_import(scene: Scene, _found: Difference) -> bool:
+    ops = [step.op for step in scene.steps]
+    return any("import" in ops[number_of(label) :] for label in scene.taken("solo_cancel"))
+
+
 @listed("`TemporalPauseInfo`", r"(closed )?run\S*\[TemporalPauseInfo\] = \S+ / -")
 def nothing_is_paused(scene: Scene, found: Difference) -> bool:
     run = scene.theirs(found)

@@ -29,6 +29,8 @@ SPARE_S = 3
 REST_S = 0.3
 # A time-out can end during an import, and the release then refuses.
 IMPORTS_MAX = 5
+# These times are no copies: Temporal has its own for the summary of a version, and future times count from now.
+DERIVED = re.compile("version_summar|future_action_times")
 
 
 class NoCut(Exception):
@@ -90,7 +92,13 @@ class TwinCase(Case):
                 return Empty(), self.move(bool(step["public"])) or Empty()
             case "lists":
                 return None, None
-        return super().send(step)
+        answers = super().send(step)
+        # An import stores events in larger batches, so Steadfast's first page can be the only one.
+        first = self.right.first_pages.get(step.name)
+        if first and not first.page.next_page_token:
+            for side in self.sides:
+                side.first_pages.pop(step.name, None)
+        return answers
 
     def is_busy(self) -> bool:
         """The task of an update that was sent again began later on Steadfast, and so times out later."""
@@ -202,6 +210,5 @@ class TwinCase(Case):
                 yield Difference("repeated Nexus call", str(task.request), str(again.request), key[0], forks=True)
         for kind, label, where, theirs, mine in pairs:
             x, y = dict(exact.leaves(theirs)), dict(exact.leaves(mine))
-            # Temporal takes the times of a version's summary a moment apart from those of the version itself.
-            for path in (path for path in x if path in y and x[path] != y[path] and "version_summar" not in path):
+            for path in (path for path in x if path in y and x[path] != y[path] and not DERIVED.search(path)):
                 yield Difference(re.sub(r"\[\d+\]", "", f"copy of {kind}{path}"), x[path], y[path], label, where + path)

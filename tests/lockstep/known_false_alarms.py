@@ -228,12 +228,15 @@ def follows_refused_completion(scene: Scene, found: Difference) -> bool:
     ends=True,
 )
 def forgot_unstick(scene: Scene, found: Difference) -> bool:
-    """Temporal has refused a call since ResetStickyTaskQueue, and no task has completed. An import sends one too."""
+    """Temporal has refused a call since ResetStickyTaskQueue, or twins have sent it. No task has completed since."""
     marks = [
-        "refused" if refused else step.op.replace("import", "unstick")
+        "refused" if refused else step.op
         for step, refused in zip(scene.steps, scene.refused, strict=True)
         if step.name == found.name or step.op == "import"
     ]
+    # An import leaves no sticky queue on Steadfast, whatever makes Temporal forget.
+    if "import" in takewhile(lambda mark: mark != "complete", reversed(marks)):
+        return True
     since = list(takewhile(lambda mark: mark != "unstick", reversed(marks)))
     return "unstick" in marks and "refused" in since and "complete" not in since
 

@@ -135,7 +135,9 @@ def has_scheduled_policy(scene: Scene, found: Difference) -> bool:
 
 @newer("a standalone activity shows more fields", STANDALONE + r"\.info\.total_heartbeat_count = - / \d+")
 def counts_heartbeats(scene: Scene, found: Difference) -> bool:
-    return int(found.right) == len(taken_in_run(scene, found, "act_beat")[1])
+    """Temporal 1.31 shows no count, so an import cannot bring one along."""
+    since = max((at for at, step in enumerate(scene.steps) if step.op == "import"), default=0)
+    return int(found.right) == sum(number_of(label) > since for label in taken_in_run(scene, found, "act_beat")[1])
 
 
 @newer("a standalone activity shows more fields", STANDALONE + r"\.outcome\.retry_state = - / \w+")

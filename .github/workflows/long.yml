@@ -25,6 +25,7 @@ jobs:
           - Raft pitfalls
           - planted bugs
           - nightly lockstep
+          - nightly twins
           - nightly moving
           - fuzzing
           - nightly simulation 1

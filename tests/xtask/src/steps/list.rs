@@ -82,10 +82,12 @@ fn real_processes(seed: u64) -> Vec<Step> {
     let torture = "torture --no-build --where-possible --cuts 20";
     let planted = format!("{torture} --seed 1 --plant delta_not_synced");
     let kills = "golden --no-build --leader-kills --draw 30";
+    let twins = "lockstep --no-build --twins --stable --where-possible";
     let mut steps = vec![
         waits("golden suites", "golden --no-build"),
         waits("golden histories under leader kills", kills),
         waits("lockstep", "lockstep --no-build --stable --where-possible"),
+        waits("twins", twins),
         waits(
             "moving a namespace",
             &format!("check-moving --no-build --seed {seed}"),
@@ -172,6 +174,7 @@ fn nightly() -> Vec<Step> {
         long_step("Raft pitfalls", "xtask pitfalls"),
         long_step("planted bugs", "xtask plant"),
         long_step("nightly lockstep", "xtask lockstep --seeds 1..1000"),
+        long_step("nightly twins", "xtask lockstep --twins --seeds 1..500"),
         long_step("nightly moving", "xtask check-moving --long"),
         long_step("fuzzing", "xtask fuzz"),
     ];

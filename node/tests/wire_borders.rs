@@ -297,14 +297,40 @@ async fn the_lists_in_a_step_of_an_import_have_limits() {
     let (node, raw) = start(folder.path()).await;
     type Sized = fn(usize) -> Step;
     let cases: [(Sized, usize); 2] = [
-        (|count| Step::Workflow(admin::ImportWorkflow { request_ids: vec![String::new(); count], ..Default::default() }), 10_000),
-        (|count| Step::Deployment(admin::ImportDeployment { versions: vec![Bytes::new(); count], ..Default::default() }), 1_000),
+        (
+            |count| {
+                Step::Workflow(admin::ImportWorkflow {
+                    request_ids: vec![String::new(); count],
+                    ..Default::default()
+                })
+            },
+            10_000,
+        ),
+        (
+            |count| {
+                Step::Deployment(admin::ImportDeployment {
+                    versions: vec![Bytes::new(); count],
+                    ..Default::default()
+                })
+            },
+            1_000,
+        ),
     ];
     for (step, limit) in cases {
-        for (count, expected) in [(limit, "is not being imported"), (limit + 1, "exceeds the limit")] {
+        for (count, expected) in [
+            (limit, "is not being imported"),
+            (limit + 1, "exceeds the limit"),
+        ] {
             let (namespace, step) = ("default".to_owned(), Some(step(count)));
-            let request = admin::ImportRequest { namespace, step, ..Default::default() };
-            let refused = raw.call("/steadfast.admin.v1.AdminService/Import", request.encode_to_vec().into());
+            let request = admin::ImportRequest {
+                namespace,
+                step,
+                ..Default::default()
+            };
+            let refused = raw.call(
+                "/steadfast.admin.v1.AdminService/Import",
+                request.encode_to_vec().into(),
+            );
             let status = refused.await.unwrap_err();
             assert!(status.message().contains(expected), "{count}: {status:?}");
         }

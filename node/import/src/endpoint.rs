@@ -3,7 +3,7 @@
 
 use crate::pass::{Pass, all_pages};
 use crate::queue;
-use crate::server::{Error, Server, found};
+use crate::server::{Error, Server};
 use prost::Message;
 use steadfast_proto::internal::admin::v1::ImportKind;
 use steadfast_proto::internal::admin::v1::import_request::Step;
@@ -12,9 +12,6 @@ use steadfast_proto::temporal::nexus::v1::Endpoint;
 use steadfast_proto::temporal::nexus::v1::endpoint_target::Variant;
 use steadfast_proto::temporal::operatorservice::v1::{
     ListNexusEndpointsRequest, ListNexusEndpointsResponse,
-};
-use steadfast_proto::temporal::workflowservice::v1::{
-    DescribeNamespaceRequest, DescribeNamespaceResponse,
 };
 use tonic::Code;
 
@@ -42,7 +39,8 @@ pub(crate) async fn copy_all(pass: &Pass<'_>) -> Result<(), Error> {
         listed => listed?,
     };
     // The cluster removes only endpoints that this import has created.
-    for copy in list(pass.target).await? {
+    let copies = list(pass.target).await?;
+    for copy in &copies {
         if originals.iter().all(|original| original.id != copy.id) {
             pass.write(&copy.id, Step::Remove(ImportKind::Endpoint.into()))
                 .await?;
@@ -56,13 +54,18 @@ pub(crate) async fn copy_all(pass: &Pass<'_>) -> Result<(), Error> {
             .unwrap_or_default();
         pass.settle(
             ("Nexus endpoint", &name, ""),
-            copy(pass, &name, original).await,
+            copy(pass, &name, original, &copies).await,
         )?;
     }
     Ok(())
 }
 
-async fn copy(pass: &Pass<'_>, name: &str, original: Endpoint) -> Result<(), Error> {
+async fn copy(
+    pass: &Pass<'_>,
+    name: &str,
+    original: Endpoint,
+    copies: &[Endpoint],
+) -> Result<(), Error> {
     let target = original
         .spec
         .as_ref()
@@ -71,25 +74,20 @@ async fn copy(pass: &Pass<'_>, name: &str, original: Endpoint) -> Result<(), Err
         Some(Variant::Worker(worker)) if worker.namespace == pass.source.namespace() => {
             queue::copy_one(pass, &worker.task_queue, TaskQueueType::Nexus).await?;
         }
+        // Its own namespace may have moved long ago, and changed or deleted it since.
         Some(Variant::Worker(worker)) => {
-            let request = DescribeNamespaceRequest {
-                namespace: worker.namespace.clone(),
-                ..Default::default()
-            };
-            if found(
-                pass.target
-                    .call::<_, DescribeNamespaceResponse>(request)
-                    .await,
-            )?
-            .is_none()
+            if !copies
+                .iter()
+                .filter_map(|it| it.spec.as_ref())
+                .any(|spec| spec.name == name)
             {
                 pass.note(format!(
                     "The Nexus endpoint {name} stays behind. It moves with the namespace {}.",
                     worker.namespace
                 ));
                 pass.missing_endpoints.borrow_mut().insert(name.to_owned());
-                return Ok(());
             }
+            return Ok(());
         }
         Some(Variant::External(_)) | None => {}
     }

@@ -333,7 +333,7 @@ async fn visit(
         _ if run.closed_at.is_some() && copy.proof.is_some_and(|proof| proof.is_final) => {
             Visited::Unchanged
         }
-        ImportKind::Workflow => workflow::visit(pass, run, copy.proof, findings).await?,
+        ImportKind::Workflow => Box::pin(workflow::visit(pass, run, copy.proof, findings)).await?,
         _ => standalone::visit(pass, run, copy.proof).await?,
     };
     if matches!(visited, Visited::Gone) && copy.exists {

@@ -22,6 +22,8 @@ use xxhash_rust::xxh3::xxh3_64;
 const ITEM_BYTES_MAX: u64 = 256 * 1024 * 1024;
 /// Limits its events, because two bytes decode to a kilobyte. A history has at most 51,200 by default.
 const EVENTS_MAX: usize = 250_000;
+/// The report names this many runs. An export can have millions.
+const NAMED_RUNS: u64 = 10;
 /// The first bytes of the fields of `ExportedExecutions`. `WorkflowExecutions` has only the first.
 const WORKFLOW_FIELD: u8 = 0x0a;
 const ACTIVITY_FIELD: u8 = 0x12;
@@ -193,6 +195,12 @@ pub async fn import(
         }
         (Ok(_), Item::Workflow(events)) => {
             report.copied += 1;
+            if report.copied <= NAMED_RUNS {
+                report.add_note(format!(
+                    "Imported the workflow {}, run {}.",
+                    run.id, run.run_id
+                ));
+            }
             let found = &mut report.found;
             *if is_closed(events) {
                 &mut found.closed_workflows
@@ -254,4 +262,30 @@ async fn import_workflow(
         upload.add(event).await?;
     }
     upload.finish(ImportWorkflow::default()).await
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_execution_of_an_export_has_limits() {
+        let with_events = |count: usize| {
+            let history = [WORKFLOW_FIELD, 0].repeat(count);
+            next_item(&mut &history.encode_to_vec().encode_to_vec()[..]).map(drop)
+        };
+        assert_eq!(with_events(EVENTS_MAX), Ok(()));
+        assert!(
+            with_events(EVENTS_MAX + 1)
+                .unwrap_err()
+                .contains("more than 250000 events")
+        );
+        let with_length = |bytes: u64| {
+            let mut head = vec![WORKFLOW_FIELD];
+            prost::encoding::encode_varint(bytes, &mut head);
+            next_item(&mut &head[..]).unwrap_err()
+        };
+        assert!(with_length(ITEM_BYTES_MAX).contains("ends in the middle"));
+        assert!(with_length(ITEM_BYTES_MAX + 1).contains("of at most"));
+    }
 }

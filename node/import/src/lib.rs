@@ -111,7 +111,8 @@ pub async fn abort(target: &Server) -> Result<bool, Error> {
     }
 }
 
-/// Unpauses the schedules that an import has paused. Returns their number.
-pub async fn unpause_schedules(source: &Server) -> Result<u64, Error> {
-    schedule::unpause_all(source).await
+/// Unpauses the schedules that an import has paused. Returns their number. With `catch_up`, they also
+/// take the actions of the pause, so no copy may have taken those.
+pub async fn unpause_schedules(source: &Server, catch_up: bool) -> Result<u64, Error> {
+    schedule::unpause_all(source, catch_up).await
 }

@@ -9,8 +9,8 @@ use std::cell::{RefCell, RefMut};
 use std::collections::HashSet;
 use steadfast_engine::import::NOTE_KEY;
 use steadfast_engine::time::Span;
-use steadfast_proto::internal::admin::v1::ImportBegin;
 use steadfast_proto::internal::admin::v1::import_request::Step;
+use steadfast_proto::internal::admin::v1::{ImportBegin, ImportState};
 use steadfast_proto::temporal::enums::v1::{ArchivalState, BatchOperationState, NamespaceState};
 use steadfast_proto::temporal::operatorservice::v1 as operator;
 use steadfast_proto::temporal::workflowservice::v1 as wire;
@@ -54,16 +54,24 @@ impl<'a> Pass<'a> {
         options: &'a Options<'a>,
         mode: Mode,
     ) -> Result<Report, Error> {
-        let obstacle = target.describe_import(Vec::new()).await?.obstacle;
+        let import = target.describe_import(Vec::new()).await?;
         let request = wire::DescribeNamespaceRequest {
             namespace: source.namespace(),
             ..Default::default()
         };
         let described: wire::DescribeNamespaceResponse = source.call(request).await?;
         let pass = Self::new(source, target, options, mode, &described).await?;
-        if mode == Mode::Check && !obstacle.is_empty() {
+        if import.namespace_id == pass.namespace_id
+            && import.state() != ImportState::Held
+            && cluster_id(source).await? == cluster_id(target).await?
+        {
+            return Err(Error::Refused(
+                "--from and --address name the same cluster".to_owned(),
+            ));
+        }
+        if mode == Mode::Check && !import.obstacle.is_empty() {
             pass.report()
-                .add_problem("namespace", &source.namespace(), "", obstacle);
+                .add_problem("namespace", &source.namespace(), "", import.obstacle);
         }
         pass.copy_settings(described).await?;
         pass.look_for_batch_jobs().await?;
@@ -260,6 +268,11 @@ impl<'a> Pass<'a> {
             next_page_token = page.next_page_token;
         }
     }
+}
+
+async fn cluster_id(server: &Server) -> Result<String, Error> {
+    let info: wire::GetClusterInfoResponse = server.call(wire::GetClusterInfoRequest {}).await?;
+    Ok(info.cluster_id)
 }
 
 /// Limits the schedules, deployments and endpoints that a pass keeps in memory.

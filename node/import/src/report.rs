@@ -103,3 +103,18 @@ impl Counts {
         self.history_bytes = self.history_bytes.saturating_add(bytes.unsigned_abs());
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_report_counts_the_problems_that_it_does_not_name() {
+        let mut report = Report::default();
+        (0..=NAMED_MAX).for_each(|_| report.add_problem("workflow", "a", "", String::new()));
+        assert_eq!(
+            (report.problems.len(), report.problem_count),
+            (NAMED_MAX, 1_001)
+        );
+    }
+}

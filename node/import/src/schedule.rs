@@ -162,7 +162,10 @@ async fn copy(pass: &Pass<'_>, id: &str) -> Result<Vec<Named>, Error> {
             pause(pass.source, id, running, next).await?;
             original = describe_original(pass, id).await?;
         } else {
-            pass.note("Schedules still act in the source, and a worker there would repeat their work. Import with --pause-schedules before the release.");
+            pass.note(match pass.mode {
+                Mode::Check | Mode::Copy => "Schedules still act in the source, and a worker there would repeat their work. Import with --pause-schedules before the release.",
+                Mode::Compare => "Schedules still act in the source, and a worker there would repeat their work. After the release, pause them there with `temporal schedule toggle`, or shut the source down.",
+            });
         }
     }
     let changes = |described: &Description| {
@@ -244,7 +247,7 @@ fn continue_after(described: &mut Description, now: Timestamp) -> Timestamp {
     )
 }
 
-pub(crate) async fn unpause_all(source: &Server) -> Result<u64, Error> {
+pub(crate) async fn unpause_all(source: &Server, catch_up: bool) -> Result<u64, Error> {
     let mut count = 0;
     for id in ids(source).await? {
         if let Some(described) = describe(source, &id).await?
@@ -265,7 +268,8 @@ pub(crate) async fn unpause_all(source: &Server) -> Result<u64, Error> {
                 },
             )
             .await?;
-            if let Some(running) = describe(source, &id).await?
+            if catch_up
+                && let Some(running) = describe(source, &id).await?
                 && let Some(missed) = missed_times(described, &running)
             {
                 patch(

@@ -12,6 +12,7 @@ use crate::server::{Error, Server, found};
 use history::{Reader, Upload};
 use prost::Message;
 use steadfast_engine::event::Attributes;
+use steadfast_engine::time::Span;
 use steadfast_proto::internal::admin::v1::{ImportOutcome, ImportProof, ImportWorkflow};
 use steadfast_proto::temporal::common::v1::WorkflowExecution;
 use steadfast_proto::temporal::enums::v1::{PendingWorkflowTaskState, TaskQueueType};
@@ -26,6 +27,9 @@ use xxhash_rust::xxh3::xxh3_64;
 const DESCRIPTION_BYTES_MAX: usize = 1024 * 1024;
 /// Temporal lets a run take this many signals.
 const REQUEST_IDS_MAX: usize = 10_000;
+
+/// No client repeats a signal this long after the end of its run.
+const REPEATS_END: Span = Span::seconds(3_600);
 
 /// The description of a run, in an order that does not depend on the server.
 #[derive(Debug, Clone)]
@@ -143,9 +147,10 @@ pub(crate) async fn visit(
                 read => read.map(|_| Visited::Unchanged),
             }
         }
-        (Mode::Compare, None) if proof.is_none() => Err(Error::Refused(format!(
-            "it is not copied: it cannot move, the import has not ended, or {MOVED_ON}"
-        ))),
+        (Mode::Compare, None) if proof.is_none() => Err(Error::Refused(
+            "it has no copy: the source has moved on, or no import has copied it; import again"
+                .to_owned(),
+        )),
         (Mode::Compare, None) => copy_own_progress(pass, run, &original, findings).await,
     };
     // The source can delete a run between two calls. The next pass notices that.
@@ -203,9 +208,11 @@ async fn copy(
     }
     let mut events = Reader::new(pass.source, run, &original.info);
     let mut upload = Upload::new(pass.target, run, original.fingerprint, false);
+    let closed_at = compare::time(original.info.close_time);
+    let may_get_repeats = closed_at.is_none_or(|at| at.after(REPEATS_END) > (pass.options.now)());
     let mut needs_hidden = original.has_started_task();
     while let Some(event) = events.next().await? {
-        needs_hidden |= original.is_open() && lacks_request_id(&event);
+        needs_hidden |= may_get_repeats && lacks_request_id(&event);
         if let Some(Attributes::ActivityTaskScheduledEventAttributes(scheduled)) = &event.attributes
         {
             let name = scheduled
@@ -240,6 +247,7 @@ async fn copy(
         }
         hidden.request_ids.truncate(REQUEST_IDS_MAX);
         step.request_ids = hidden.request_ids;
+        hidden.buffered.retain(|_| original.is_open());
         step.buffered = History {
             events: hidden.buffered,
         }

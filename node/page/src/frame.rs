@@ -103,7 +103,7 @@ pub(crate) fn page(visit: &Visit, mut view: View) -> Response {
     };
     view.body = html! {
         @if let Some(note) = &visit.import_note {
-            p.notice role="status" { (note) " Nothing runs or changes until `steadfast import --release`." }
+            p.notice role="status" { (note) " Nothing runs or changes until " code { "steadfast import --release" } "." }
         }
         (view.body)
         p.as-of #as-of { "As of " (visit.now.exact(visit.now.0)) " UTC." }

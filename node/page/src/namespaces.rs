@@ -23,6 +23,7 @@ pub(crate) struct Work {
     namespace: String,
     counts: Result<Counts, Status>,
     queues: Result<admin::ListTaskQueuesResponse, Status>,
+    import_note: Option<String>,
 }
 
 impl Work {
@@ -51,7 +52,8 @@ pub(crate) async fn read_work(visit: &Visit, names: &[String]) -> Vec<Work> {
             page_size: QUEUES_READ,
             ..Default::default()
         };
-        let (counts, queues) = tokio::join!(
+        let (import_note, counts, queues) = tokio::join!(
+            crate::visit::read_import_note(api, &namespace),
             workflows::count(api, &namespace, ""),
             api.list_task_queues(request)
         );
@@ -59,6 +61,7 @@ pub(crate) async fn read_work(visit: &Visit, names: &[String]) -> Vec<Work> {
             namespace,
             counts,
             queues,
+            import_note,
         }
     };
     futures::future::join_all(names.iter().cloned().map(read)).await
@@ -75,14 +78,15 @@ pub(crate) fn work_table(work: &[Work]) -> Markup {
         "#Timed out",
     ];
     let rows = html! {
-        @for Work { namespace, counts, queues } in work {
+        @for Work { namespace, counts, queues, import_note } in work {
             @let link = |path| Address::new(path).with("namespace", namespace);
             tr data-key=(namespace) {
                 th scope="row" { a href=(link(address::WORKFLOWS)) { (text::name(namespace)) } }
                 td.name {
-                    @match queues {
-                        Ok(queues) => (queues_cell(queues, &link(address::TASK_QUEUES))),
-                        Err(status) => span.quiet { (parts::reason(status)) },
+                    @match (import_note, queues) {
+                        (Some(note), _) => (note),
+                        (None, Ok(queues)) => (queues_cell(queues, &link(address::TASK_QUEUES))),
+                        (None, Err(status)) => span.quiet { (parts::reason(status)) },
                     }
                 }
                 @match counts {

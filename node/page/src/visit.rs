@@ -193,7 +193,7 @@ async fn first_namespace(api: &Api) -> String {
     first.unwrap_or_else(|| DEFAULT_NAMESPACE.to_owned())
 }
 
-async fn read_import_note(api: &Api, namespace: &str) -> Option<String> {
+pub(crate) async fn read_import_note(api: &Api, namespace: &str) -> Option<String> {
     let request = wire::DescribeNamespaceRequest {
         namespace: namespace.to_owned(),
         ..Default::default()

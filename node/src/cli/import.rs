@@ -27,7 +27,9 @@ pub(crate) fn run(args: &ImportArgs) -> Result<(), Failure> {
     };
     let outcome = one_thread_runtime()?.block_on(async {
         let target = connect(&profile.connection, &profile.addresses, &namespace)?;
-        Box::pin(act(args, &target, &namespace)).await
+        Box::pin(act(args, &target, &namespace))
+            .await
+            .map_err(|failure| with_advice(failure, &target))
     })?;
     show::print(&outcome, &namespace, args.output);
     outcome.into_result()
@@ -72,11 +74,7 @@ async fn act(args: &ImportArgs, target: &Server, namespace: &str) -> Result<Outc
     }
     let source = given()?;
     Ok(if args.unpause_schedules {
-        Outcome::new("unpause", Report::default()).with_unpaused(
-            steadfast_import::unpause_schedules(&source)
-                .await
-                .map_err(convert)?,
-        )
+        unpause(&source, target).await?
     } else if args.check {
         Outcome::new(
             "check",
@@ -127,6 +125,24 @@ async fn release(
     Ok(Outcome::new("release", report).released())
 }
 
+async fn unpause(source: &Server, target: &Server) -> Result<Outcome, Failure> {
+    let state = steadfast_import::describe(target)
+        .await
+        .map(|import| import.state());
+    let catch_up = matches!(state, Ok(ImportState::None | ImportState::Held));
+    let mut report = Report::default();
+    if !catch_up {
+        report.add_note(format!(
+            "The schedules skip the actions of their pause, because {} may have taken them.",
+            target.address()
+        ));
+    }
+    let unpaused = steadfast_import::unpause_schedules(source, catch_up)
+        .await
+        .map_err(convert)?;
+    Ok(Outcome::new("unpause", report).with_unpaused(unpaused))
+}
+
 async fn abort(
     args: &ImportArgs,
     target: &Server,
@@ -141,16 +157,18 @@ async fn abort(
         .state()
         == ImportState::Held;
     let unpaused = match args.unpause_schedules && is_held {
-        true => steadfast_import::unpause_schedules(&source()?)
+        true => steadfast_import::unpause_schedules(&source()?, true)
             .await
             .map_err(convert)?,
         false => 0,
     };
     if !steadfast_import::abort(target).await.map_err(convert)? {
-        report.add_note("There was no copy.".to_owned());
+        report.add_note(
+            "There was no copy. If you expected one, check --namespace and --address.".to_owned(),
+        );
         if args.unpause_schedules && !args.from.is_empty() {
             return Ok(Outcome::new("abort", report).with_unpaused(
-                steadfast_import::unpause_schedules(&source()?)
+                steadfast_import::unpause_schedules(&source()?, true)
                     .await
                     .map_err(convert)?,
             ));
@@ -205,13 +223,26 @@ fn convert(error: Error) -> Failure {
             && !status.message().contains("engine version") =>
         {
             Failure::Failed(format!(
-                "{address} cannot take an import: --address must name Steadfast 0.3.0 or later, and --from the source"
+                "{address} cannot take an import: --address must name the gRPC port of Steadfast 0.3.0 or later, and --from the source"
             ))
         }
         Error::Call {
             address, status, ..
         } => remote::failure(&address, &status),
         Error::Refused(text) => Failure::Failed(text),
+    }
+}
+
+fn with_advice(failure: Failure, target: &Server) -> Failure {
+    match failure {
+        Failure::Failed(text) if text.contains("h2 protocol error") => {
+            Failure::Failed(format!("{text}; check that this is the gRPC port"))
+        }
+        // The variable is for the target.
+        Failure::Failed(text) if !text.contains(target.address()) => {
+            Failure::Failed(text.replace("TEMPORAL_TLS=false", "--from-tls=false"))
+        }
+        other => other,
     }
 }
 

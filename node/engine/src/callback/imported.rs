@@ -65,13 +65,12 @@ impl Callbacks<'_, '_> {
                     self.take_attempts(&mut callback, &info);
                     self.put(callback);
                 }
-                None if has_ended || !may_wait => self.remove(&callback),
                 Some(info) => {
                     callback.registered_at =
                         time(info.registration_time.as_ref()).unwrap_or(callback.registered_at);
                     self.put(callback);
                 }
-                None => {}
+                None => self.remove(&callback),
             }
         }
         Ok(())

@@ -66,17 +66,17 @@ pub(crate) fn rebuild(set: &mut WriteSet<'_>, mut original: Original<'_>) -> Res
     let mut pending = Pending::default();
     for part in original.parts {
         for event in decode::<History>(execution.set, part)?.events {
-            // A reset needs a transaction that begins with the end of a workflow task.
-            if matches!(
-                event.event_type(),
-                EventType::WorkflowTaskFailed | EventType::WorkflowTaskTimedOut
-            ) {
-                execution.write_batches();
+            if execution
+                .batch
+                .last()
+                .is_some_and(|last| ends_batch(last, &event))
+            {
+                execution.write_imported_batch();
             }
             execution.replay_imported(event.clone(), &mut pending)?;
             execution.batch.push(event);
         }
-        execution.write_batches();
+        execution.write_imported_batch();
     }
     execution.run.next_event_id = original.outline.last_event_id + 1;
     for event in std::mem::take(&mut original.buffered) {
@@ -103,6 +103,15 @@ pub(crate) fn rebuild(set: &mut WriteSet<'_>, mut original: Original<'_>) -> Res
     execution.write_row()?;
     execution.store();
     Ok(())
+}
+
+/// A reset forks a history between two batches, while a workflow task is pending.
+fn ends_batch(last: &HistoryEvent, next: &HistoryEvent) -> bool {
+    use EventType::*;
+    matches!(
+        (last.event_type(), next.event_type()),
+        (WorkflowTaskStarted, _) | (_, WorkflowTaskFailed | WorkflowTaskTimedOut)
+    ) || last.event_type() == WorkflowTaskScheduled && next.event_type() != WorkflowTaskStarted
 }
 
 fn open<'set, 'tables>(
@@ -203,6 +212,11 @@ impl Execution<'_, '_> {
         let result = change(self);
         self.set.now = now;
         result
+    }
+
+    fn write_imported_batch(&mut self) {
+        self.set.uncounted += 1;
+        self.write_batches();
     }
 
     fn replay_imported(&mut self, event: HistoryEvent, pending: &mut Pending) -> Result<(), Stop> {

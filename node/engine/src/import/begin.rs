@@ -105,9 +105,11 @@ pub(super) fn obstacle(
             format!("{name} is being imported from another source; check --from, or end that import with --abort")
         })
     } else if own.is_importing() || has_executions(tables, own.number)? {
+        let was_moved = find(tables, own.number)?.is_some_and(|import| !import.source.is_empty());
+        let how = if was_moved { "was released, " } else { "" };
         Some(format!(
-            "the namespace {name} serves on this cluster and has executions; check --namespace and \
-             --address, or delete it first"
+            "the namespace {name} {how}serves on this cluster and has executions, so no import can \
+             replace it; check --namespace and --address"
         ))
     } else {
         None

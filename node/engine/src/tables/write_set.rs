@@ -58,6 +58,8 @@ pub struct WriteSet<'tables> {
     /// Counters; written back by [`WriteSet::finish`].
     pub meta: Meta,
     capacity: Capacity,
+    /// The records that have a limit of their own: the batches of an imported history.
+    pub(crate) uncounted: usize,
     /// The executions that are loaded for a change and not written back, the latest last.
     changing: Vec<RunRef>,
     meta_before: Meta,
@@ -120,6 +122,7 @@ impl<'tables> WriteSet<'tables> {
             now,
             meta,
             capacity: Capacity::STORAGE,
+            uncounted: 0,
             changing: Vec::new(),
             meta_before,
             reservations_before,
@@ -290,7 +293,11 @@ impl<'tables> WriteSet<'tables> {
         );
         self.changes.insert(key, change);
         self.budget.spend_record(bytes);
-        self.capacity.count(key_bytes, bytes, self.changes.len());
+        self.capacity.count(
+            key_bytes,
+            bytes,
+            self.changes.len().saturating_sub(self.uncounted),
+        );
     }
 
     /// Notes that the mutation used a row of a transition table. Panics if the row does not name
@@ -308,7 +315,7 @@ impl<'tables> WriteSet<'tables> {
     /// Returns whether the mutation has written so many records that it can apply no more commands.
     #[must_use]
     pub fn is_full(&self) -> bool {
-        self.changes.len() >= RECORDS_FULL
+        self.changes.len() >= RECORDS_FULL + self.uncounted
     }
 
     /// Returns up to `limit` records of a prefix, with the changes of this mutation.

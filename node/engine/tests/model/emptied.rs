@@ -89,9 +89,8 @@ impl Walk {
                 panic!("{record:?}")
             };
             match due.kind {
-                DueKind::NamespaceDeletion { .. } => true,
+                DueKind::NamespaceDeletion { .. } | DueKind::Import(_) => true,
                 DueKind::Retention
-                | DueKind::Import(_)
                 | DueKind::Repair { .. }
                 | DueKind::RouteTasks(_)
                 | DueKind::RouteActivities { .. }

@@ -44,7 +44,10 @@ impl Walk {
 
     pub(super) fn abort_copy(&mut self) {
         let namespace = COPY.into();
-        self.settle(export::mutation(ImportRequest { namespace, ..request("", "", ABORT) }));
+        self.settle(export::mutation(ImportRequest {
+            namespace,
+            ..request("", "", ABORT)
+        }));
     }
 
     fn import(&mut self, step: &ImportRequest) {
@@ -79,7 +82,9 @@ fn comparable(memory: &Memory, run: &Run) -> DescribeWorkflowExecutionResponse {
     let mut described = export::described(memory, run);
     let info = described.workflow_execution_info.as_mut().unwrap();
     (info.history_size_bytes, info.state_transition_count) = (0, 0);
-    described.callbacks.sort_by_key(|it| format!("{:?}", it.callback));
+    described
+        .callbacks
+        .sort_by_key(|it| format!("{:?}", it.callback));
     // The task of an update that is not accepted does not move.
     let task = run.workflow_task.as_ref().or(run.dropped_task.as_ref());
     if task.is_some_and(|task| task.kind == WorkflowTaskKind::Speculative) {

@@ -308,10 +308,15 @@ impl Walk {
                 names: vec![format!("Word{}", self.draw(9))],
             },
             2 => {
-                let found = steadfast_engine::read::namespace::by_name(&self.memory, namespace);
+                let names = [namespace.to_owned()]
+                    .into_iter()
+                    .chain((0..10).map(|number| format!("namespace-{number}")));
+                let mut found = names.filter_map(|name| {
+                    steadfast_engine::read::namespace::by_name(&self.memory, &name).unwrap()
+                });
                 Mutation::DeleteNamespace {
                     number: found
-                        .unwrap()
+                        .next()
                         .map_or(NamespaceNumber(99), |found| found.number),
                     delay: Span::seconds(self.number(3)),
                 }

@@ -173,10 +173,7 @@ fn a_history_that_its_description_contradicts_is_refused() {
             "buffered event 1: it waits although",
         ),
         (
-            ImportWorkflow {
-                parts: 1,
-                ..whole.clone()
-            },
+            ImportWorkflow { parts: 1, ..whole },
             "part 0 of the history is missing",
         ),
     ] {
@@ -344,4 +341,32 @@ fn an_older_engine_version_refuses_an_import() {
     let mut target = World::of_engine_version(3);
     let refusal = target.import_file(&completed()).unwrap_err();
     assert!(refusal.contains("engine version"), "{refusal}");
+}
+
+#[test]
+fn a_history_with_the_most_events_is_imported_and_can_be_reset() {
+    let mut source = World::without_checks();
+    source
+        .call(setting("history.maximumSignalsPerExecution", 30_000))
+        .unwrap();
+    source.start();
+    // Each signal comes while a task is scheduled, so each round has two batches and two request ids.
+    for round in 0..10_200 {
+        source.signal(&format!("early {round}")).unwrap();
+        source.decide("q", Vec::new());
+        source.signal(&format!("late {round}")).unwrap();
+    }
+    let run = source.newest("main");
+    assert!(run.next_event_id > 51_000 && run.close.is_none());
+    let mut target = World::without_checks();
+    target.now = source.now;
+    for step in export::steps(&source.memory, source.now) {
+        target.import(step).unwrap();
+    }
+    target.import(request("", "", RELEASE)).unwrap();
+    target.pass(0);
+    assert!(events_of(&target) == events_of(&source));
+    // The point is between a scheduled task and the signal after it.
+    target.call(reset(&run.run_id, 50_003)).unwrap();
+    target.check();
 }

@@ -35,7 +35,10 @@ pub(crate) fn restore(memory: &mut Memory, cluster_id: &str) -> usize {
             _ => continue,
         };
         // The workers of a copy that is held are those of its source.
-        if steadfast_engine::read::namespace::by_number(&*memory, run.run.namespace).unwrap().is_some_and(|it| it.is_importing()) {
+        if steadfast_engine::read::namespace::by_number(&*memory, run.run.namespace)
+            .unwrap()
+            .is_some_and(|it| it.is_importing())
+        {
             continue;
         }
         assert!(run.sticky.is_none(), "no worker has it in its cache");

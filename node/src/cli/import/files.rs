@@ -13,6 +13,7 @@ use steadfast_sdk::History;
 
 /// Limits the executions that are in memory at once.
 const AT_ONCE: usize = 8;
+const GZIP: &[u8] = &[0x1f, 0x8b];
 
 pub(super) async fn import(args: &ImportArgs, target: &Server) -> Result<Report, Failure> {
     let choices = Choices {
@@ -75,12 +76,16 @@ fn items(path: &Path, choices: &Choices) -> Box<dyn Iterator<Item = Result<Item,
                     .transpose()
             }))
         }
+        Ok((false, file)) if file.buffer().starts_with(GZIP) => {
+            one(Err("it is compressed; unpack it first".to_owned()))
+        }
         Ok((false, _)) => {
             let without_path = |error: std::io::Error| {
-                error
-                    .to_string()
-                    .trim_start_matches(&format!("{}: ", path.display()))
-                    .to_owned()
+                let (text, path) = (error.to_string(), format!("{}: ", path.display()));
+                format!(
+                    "{}; expected is the whole output of `temporal workflow show --output json`",
+                    text.trim_start_matches(&path)
+                )
             };
             one(History::read(path)
                 .map(|history| Item::Workflow(history.events))

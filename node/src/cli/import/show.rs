@@ -124,7 +124,7 @@ pub(super) fn print(outcome: &Outcome, namespace: &str, output: Output) {
                 report.removed, report.busy
             ));
             say(&format!(
-                "The namespace {namespace} is held. Stop its clients and workers, import again, and then run with --release."
+                "The namespace {namespace} is held. After a pass with stopped clients and workers, run with --release."
             ));
         }
         "files" => say(&format!(

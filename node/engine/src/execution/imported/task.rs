@@ -58,7 +58,8 @@ impl Execution<'_, '_> {
                     !outline.has_had_task || outline.needs_task && !self.run.is_paused();
             }
         }
-        if self.run.workflow_task.is_none() && !self.run.first_task_pending && !self.run.is_paused() {
+        if self.run.workflow_task.is_none() && !self.run.first_task_pending && !self.run.is_paused()
+        {
             self.replay_rejections()?;
         }
         for needed in pending::needed_by_run(&self.run) {

@@ -2,8 +2,8 @@
 
 use super::super::Execution;
 use super::table;
-use crate::event::Attributes;
 use crate::effect::UpdateEnd;
+use crate::event::Attributes;
 use crate::reply::Fault;
 use crate::tables::{UpdateState, keys};
 use crate::transition::ABSENT;

@@ -33,7 +33,9 @@ def waits_for_own_back_off(scene: Scene, found: Difference) -> bool:
 def signal_is_there(scene: Scene, found: Difference) -> bool:
     """The step repeats a signal that Steadfast's run has, in its history or behind a running task."""
     step, run = scene.step, scene.right.run(scene.step.name)
-    count = [signal.request_id for signal in run.all("WORKFLOW_EXECUTION_SIGNALED")].count(step["request"])
+    # An event that was imported from Temporal 1.31 has no request id.
+    ids = [one.request_id or scene.request_id(one.input) for one in run.all("WORKFLOW_EXECUTION_SIGNALED")]
+    count = ids.count(step["request"])
     is_there = count == 1 or (count == 0 and run.task.state == STARTED)
     return (step.op, step.name) == ("signal_start", found.name) and scene.repeats("request") and is_there
 

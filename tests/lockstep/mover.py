@@ -46,7 +46,8 @@ class Mover:
             ended = subprocess.run(command, capture_output=True, text=True, timeout=COMMAND_LIMIT_S)
         except subprocess.TimeoutExpired:
             return Refusal("no end", f"{options[0]} took more than {COMMAND_LIMIT_S} s", [])
-        text = " ".join((ended.stdout + ended.stderr).split())
+        # The problems come last, and reports show only the beginning of a text.
+        text = " | ".join(line.strip() for line in reversed((ended.stdout + ended.stderr).splitlines()) if line)
         return Refusal(f"exit code {ended.returncode} of {options[0]}", text, []) if ended.returncode else None
 
     def copy(self, namespace: str, is_public: bool = False) -> Refusal | None:

@@ -163,15 +163,18 @@ pub(crate) fn route_all_again(execution: &mut Execution<'_, '_>, from: Key) -> R
         let Record::Activity(activity) = &*record else {
             return Err(wrong_record(&record));
         };
+        let id = activity.scheduled_event_id;
+        let delay = postponement.filter(|it| (it.from_event_id..it.end_event_id).contains(&id));
+        // The next slice begins here at the latest, so this must pass each activity, waiting or not.
+        if let Some(it) = &mut postponement {
+            it.from_event_id = it.from_event_id.max(id + 1);
+        }
         let ActivityState::Queued { task } = activity.state else {
             continue;
         };
-        let (mut activity, id) = (activity.clone(), activity.scheduled_event_id);
-        if let Some(it) = &mut postponement
-            && (it.from_event_id..it.end_event_id).contains(&id)
-        {
+        let mut activity = activity.clone();
+        if let Some(it) = delay {
             postpone(execution, &mut activity, Span(it.by));
-            it.from_event_id = id + 1;
         }
         if task != 0 {
             let list = activity.added.queued_for.clone();

@@ -19,6 +19,8 @@ use tonic::Code;
 /// The calls a second that a source gets by default. Temporal allows a namespace 2,400.
 const TEMPORAL_RATE: u32 = 1_000;
 const STEADFAST_RATE: u32 = 10_000;
+/// The steps a second that the target gets by default, evenly, because it serves other namespaces.
+const STEP_RATE: u32 = 700;
 
 /// What a release says about something that a client or a worker has changed.
 pub(crate) const MOVED_ON: &str =
@@ -124,6 +126,9 @@ impl<'a> Pass<'a> {
         };
         let rate = options.rate.unwrap_or(rate);
         source.limit_rate(rate);
+        if options.rate.is_none() {
+            target.limit_steps(STEP_RATE);
+        }
         let api = if access == Access::Public {
             "public"
         } else {

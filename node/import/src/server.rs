@@ -107,6 +107,8 @@ pub struct Server {
     interval: Cell<Duration>,
     next_call_at: Cell<Option<Instant>>,
     calls: Cell<u64>,
+    step_interval: Cell<Duration>,
+    next_step_at: Cell<Option<Instant>>,
     has_answered: Cell<bool>,
 }
 
@@ -125,6 +127,8 @@ impl Server {
             interval: Cell::default(),
             next_call_at: Cell::default(),
             calls: Cell::default(),
+            step_interval: Cell::default(),
+            next_step_at: Cell::default(),
             has_answered: Cell::default(),
         }
     }
@@ -144,6 +148,11 @@ impl Server {
     pub(crate) fn limit_rate(&self, calls_per_second: u32) {
         self.interval
             .set(Duration::from_secs(1) / calls_per_second.max(1));
+    }
+
+    pub(crate) fn limit_steps(&self, steps_per_second: u32) {
+        self.step_interval
+            .set(Duration::from_secs(1) / steps_per_second);
     }
 
     /// Calls the method whose request this is, until it succeeds or is refused.
@@ -202,13 +211,8 @@ impl Server {
     }
 
     async fn wait_for_turn(&self) {
-        let now = Instant::now();
-        let at = self.next_call_at.get().map_or(now, |at| at.max(now));
-        self.next_call_at.set(Some(at + self.interval.get()));
         self.calls.set(self.calls.get() + 1);
-        if at > now + BURST {
-            sleep_until(at).await;
-        }
+        take_turn(&self.next_call_at, self.interval.get(), BURST).await;
     }
 
     /// Applies a step that names no run.
@@ -233,6 +237,7 @@ impl Server {
             )));
         }
         for _ in 0..STEPS_MAX {
+            take_turn(&self.next_step_at, self.step_interval.get(), Duration::ZERO).await;
             let answer: ImportResponse = self.call(request.clone()).await?;
             if answer.outcome() != ImportOutcome::Again {
                 return Ok(answer.outcome());
@@ -261,6 +266,15 @@ impl Server {
                 self.address
             ))),
         }
+    }
+}
+
+async fn take_turn(next_at: &Cell<Option<Instant>>, interval: Duration, ahead: Duration) {
+    let now = Instant::now();
+    let at = next_at.get().map_or(now, |at| at.max(now));
+    next_at.set(Some(at + interval));
+    if at > now + ahead {
+        sleep_until(at).await;
     }
 }
 

@@ -26,9 +26,6 @@ impl Callbacks<'_, '_> {
     /// The stored callbacks come from the events. One that is not described is not called again.
     pub(crate) fn take_states(&mut self, described: Vec<Described>, end: End) -> Result<(), Stop> {
         let may_wait = end != End::Closed;
-        if self.totals.count > COUNT_MAX || self.totals.bytes > BYTES_MAX {
-            return Err(invalid("it has more callbacks than an execution can have"));
-        }
         // Descriptions do not agree on the links of a callback, so these do not name it.
         let name =
             |update_id: Option<String>,
@@ -44,6 +41,22 @@ impl Callbacks<'_, '_> {
                 .or_default()
                 .push(info);
         }
+        // A run that closes drops its buffered events, but keeps the callbacks that came with them.
+        let mut unknown = shown.clone();
+        for callback in all(self.set, self.run)? {
+            unknown
+                .get_mut(&name(callback.update_id, Some(&callback.target)))
+                .and_then(Vec::pop);
+        }
+        let of_run = unknown
+            .iter()
+            .filter(|((update_id, _), _)| update_id.is_none());
+        for info in of_run.flat_map(|(_, infos)| infos) {
+            self.add(&info.request_id, info.callback.as_slice());
+        }
+        if self.totals.count > COUNT_MAX || self.totals.bytes > BYTES_MAX {
+            return Err(invalid("it has more callbacks than an execution can have"));
+        }
         for mut callback in all(self.set, self.run)? {
             let has_ended = callback.state == CallbackState::Scheduled;
             if has_ended {
@@ -56,7 +69,11 @@ impl Callbacks<'_, '_> {
             }
             let own = name(callback.update_id.clone(), Some(&callback.target));
             match shown.get_mut(&own).and_then(Vec::pop) {
-                Some(info) if info.state() != Shown::Standby || !may_wait || has_ended => {
+                Some(info)
+                    if info.state() != Shown::Standby
+                        || !may_wait
+                        || has_ended && end == End::Open =>
+                {
                     if callback.update_id.is_some() && !has_ended
                         || callback.update_id.is_none() && end == End::Open
                     {
@@ -66,6 +83,8 @@ impl Callbacks<'_, '_> {
                     self.put(callback);
                 }
                 Some(info) => {
+                    // After a reset, the new run calls those of the open updates.
+                    callback.state = CallbackState::Standby;
                     callback.registered_at =
                         time(info.registration_time.as_ref()).unwrap_or(callback.registered_at);
                     self.put(callback);

@@ -37,6 +37,7 @@ pub(crate) fn take_attempts(operation: &mut NexusOperation, info: &PendingNexusO
         operation.token.clone_from(token);
     }
     if let (Some(cancel), Some(info)) = (&mut operation.cancel, &info.cancellation_info) {
+        cancel.requested_at = time(info.requested_time.as_ref()).unwrap_or(cancel.requested_at);
         cancel.call = NexusCall {
             state: match info.state() {
                 _ if !is_started => NexusCallState::Waiting,

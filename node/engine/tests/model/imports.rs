@@ -43,6 +43,9 @@ impl Walk {
     }
 
     pub(super) fn abort_copy(&mut self) {
+        if namespace::by_name(&self.memory, COPY).unwrap().is_none() {
+            return;
+        }
         let namespace = COPY.into();
         self.settle(export::mutation(ImportRequest {
             namespace,
@@ -86,7 +89,7 @@ fn comparable(memory: &Memory, run: &Run) -> DescribeWorkflowExecutionResponse {
         .callbacks
         .sort_by_key(|it| format!("{:?}", it.callback));
     // The task of an update that is not accepted does not move.
-    let task = run.workflow_task.as_ref().or(run.dropped_task.as_ref());
+    let task = run.workflow_task.as_ref();
     if task.is_some_and(|task| task.kind == WorkflowTaskKind::Speculative) {
         described.pending_workflow_task = None;
     }
@@ -100,7 +103,7 @@ fn lines_that_differ(original: &dyn std::fmt::Debug, copy: &dyn std::fmt::Debug)
     let part = |text: &str| {
         text.lines()
             .skip(first)
-            .take(14)
+            .take(40)
             .collect::<Vec<_>>()
             .join("\n")
     };
@@ -164,6 +167,8 @@ fn move_a_walk(seed: u64) {
         );
         return;
     }
+    let moved = Vec::from_iter(workflows(&source.memory).into_iter().map(|run| run.run));
+    source.owed.forget_deleted(&source.memory, &moved);
     target.owed = std::mem::take(&mut source.owed);
     target.settle(export::mutation(request("", "", RELEASE)));
     target.check_all();

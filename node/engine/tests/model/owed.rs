@@ -70,6 +70,22 @@ impl OwedCalls {
         }
     }
 
+    /// A deleted workflow stays until its callbacks had an attempt. It is in no list, so it does not move.
+    pub(crate) fn forget_deleted(
+        &mut self,
+        memory: &Memory,
+        listed: &[steadfast_engine::id::RunRef],
+    ) {
+        for (key, record) in &memory.0 {
+            if let (Record::Callback(callback), Some(Record::Run(run))) =
+                (&**record, run_of(memory, key))
+                && !listed.contains(&run.run)
+            {
+                self.settled.insert(url(callback));
+            }
+        }
+    }
+
     /// Describes the callbacks that had no attempt, and that nothing will call.
     pub(crate) fn lost(&self, memory: &Memory) -> Vec<String> {
         let mut lost = &self.owed - &self.settled;

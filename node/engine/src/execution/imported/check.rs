@@ -12,7 +12,9 @@ use crate::time::Timestamp;
 use bytes::Bytes;
 use std::collections::BTreeSet;
 use steadfast_proto::temporal::common::v1::{SearchAttributes, WorkflowExecution};
-use steadfast_proto::temporal::enums::v1::{EventType, WorkflowExecutionStatus as Status};
+use steadfast_proto::temporal::enums::v1::{
+    EventType, TaskQueueKind, WorkflowExecutionStatus as Status,
+};
 use steadfast_proto::temporal::history::v1::{History, HistoryEvent};
 use steadfast_proto::temporal::workflow::v1::WorkflowExecutionInfo;
 
@@ -39,6 +41,8 @@ pub(crate) struct Outline {
     pub(super) task_ended_event_id: i64,
     /// Whether the workflow has yet to see an event, or to complete a failed task.
     pub(super) needs_task: bool,
+    /// The tasks outside of sticky queues that have failed since the last completed one.
+    pub(super) failed_tasks: i32,
     /// The events of the pending workflow task.
     pub(super) task: Vec<HistoryEvent>,
     /// The names and types of the search attributes that the events set.
@@ -262,6 +266,14 @@ impl Outline {
     }
 
     fn end_task(&mut self, needs_another: bool) {
+        let is_sticky = matches!(self.task.first().and_then(|it| it.attributes.as_ref()),
+            Some(Attributes::WorkflowTaskScheduledEventAttributes(it))
+                if it.task_queue.as_ref().is_some_and(|queue| queue.kind() == TaskQueueKind::Sticky));
+        self.failed_tasks = if needs_another {
+            self.failed_tasks.saturating_add((!is_sticky).into())
+        } else {
+            0
+        };
         self.task.clear();
         (self.task_ended_event_id, self.needs_task) = (self.last_event_id, needs_another);
     }

@@ -11,7 +11,7 @@ use crate::reply::Stop;
 use crate::tables::{NexusCallState, NexusOperation, Record, keys};
 use std::collections::{BTreeMap, BTreeSet};
 use steadfast_proto::temporal::callback::v1::CallbackInfo;
-use steadfast_proto::temporal::enums::v1::{EventType, WorkflowExecutionStatus};
+use steadfast_proto::temporal::enums::v1::{CallbackState, EventType, WorkflowExecutionStatus};
 use steadfast_proto::temporal::workflow::v1 as workflow;
 use steadfast_proto::temporal::workflow::v1::callback_info::trigger::Variant;
 
@@ -26,6 +26,12 @@ impl Execution<'_, '_> {
             original,
             std::mem::take(&mut pending.operations).into_values(),
         );
+        if let Some(described) = original.described.filter(|_| !self.is_open()) {
+            // The close has dropped the events that ended the others.
+            let shown =
+                BTreeSet::from_iter(described.pending_children.iter().map(|it| it.initiated_id));
+            pending.others.retain_children(|id| shown.contains(&id));
+        }
         self.restore_children(&pending.others)?;
         if self.is_open() {
             let mut ids = BTreeSet::new();
@@ -45,7 +51,15 @@ impl Execution<'_, '_> {
             }
             self.resend_unanswered_requests(std::mem::take(&mut pending.others))?;
         }
-        if self.has_callbacks() {
+        let shown = original.described.into_iter().flat_map(|it| &it.callbacks);
+        let shown: Vec<_> = shown.map(callback_of).collect();
+        let has_ended = |id: &str| {
+            shown.iter().any(|(update, info)| {
+                update.as_deref() == Some(id) && info.state() != CallbackState::Standby
+            })
+        };
+        self.replay_rejections(has_ended)?;
+        if self.has_callbacks() || !shown.is_empty() {
             let end = match &self.run.close {
                 None => End::Open,
                 Some(close) if !close.new_execution_run_id.is_empty() => End::PassedOn,
@@ -54,18 +68,26 @@ impl Execution<'_, '_> {
                 }
                 Some(_) => End::Closed,
             };
-            let shown = original.described.into_iter().flat_map(|it| &it.callbacks);
-            self.callbacks()
-                .take_states(shown.map(callback_of).collect(), end)?;
+            self.callbacks().take_states(shown, end)?;
         }
         self.restore_requests(&mut pending);
+        let extended = original
+            .described
+            .and_then(|it| it.workflow_extended_info.as_ref());
+        let shown = extended.into_iter().flat_map(|it| &it.request_id_infos);
+        let shown = shown.map(|(id, info)| (id, info.event_type(), info.event_id.max(0)));
+        let of_signals = original
+            .given
+            .request_ids
+            .iter()
+            .map(|id| (id, EventType::WorkflowExecutionSignaled, 0));
         // Request ids only recognize a call that comes again, so they take the room that is left.
-        for request_id in &original.given.request_ids {
+        for (request_id, event_type, event_id) in shown.chain(of_signals) {
             if !self.set.is_full()
                 && check_id(self.set, "", request_id).is_ok()
-                && !self.has_request(request_id, EventType::WorkflowExecutionSignaled)?
+                && !self.has_request(request_id, event_type)?
             {
-                self.remember_request(request_id, EventType::WorkflowExecutionSignaled, 0);
+                self.remember_request(request_id, event_type, event_id);
             }
         }
         Ok(())

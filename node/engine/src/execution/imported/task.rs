@@ -24,7 +24,9 @@ impl Execution<'_, '_> {
         // A first attempt without events is speculative. The caller of its update asks again.
         let task = match (pending.task, shown) {
             (Some(_), _) => Some(self.written_task(original, shown)),
-            (None, Some(shown)) if shown.attempt > 1 => Some(self.retried_task(original, shown)),
+            (None, Some(shown)) if shown.attempt > 1 || !self.is_open() => {
+                Some(self.retried_task(original, shown))
+            }
             (None, Some(_) | None) => None,
         };
         let is_started = task.as_ref().is_some_and(|task| task.started_event_id != 0);
@@ -41,7 +43,12 @@ impl Execution<'_, '_> {
         match task.filter(|_| is_started || !self.run.is_paused()) {
             Some(task) => {
                 self.run.workflow_task_attempt = task.attempt;
-                self.run.added.failed_tasks = self.run.added.failed_tasks.max(task.attempt - 1);
+                // Only the first failure of a series has an event.
+                self.run.added.failed_tasks = (original
+                    .outline
+                    .failed_tasks
+                    .saturating_add((task.attempt - 2).max(0)))
+                .max(task.attempt - 1);
                 if !is_started {
                     self.add_due(
                         task.scheduled_at.min(self.set.now),
@@ -60,7 +67,8 @@ impl Execution<'_, '_> {
         }
         if self.run.workflow_task.is_none() && !self.run.first_task_pending && !self.run.is_paused()
         {
-            self.replay_rejections()?;
+            // No task will carry these updates.
+            self.replay_rejections(|_| true)?;
         }
         for needed in pending::needed_by_run(&self.run) {
             if let Needed::Due(at, kind) = needed {

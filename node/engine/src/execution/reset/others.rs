@@ -97,6 +97,13 @@ impl PendingExternalWork {
     }
 }
 
+impl PendingExternalWork {
+    pub(in crate::execution) fn retain_children(&mut self, keeps: impl Fn(i64) -> bool) {
+        self.children
+            .retain(|initiated_event_id, _| keeps(*initiated_event_id));
+    }
+}
+
 impl Execution<'_, '_> {
     /// Adds the children that were pending at the reset point to the new run.
     pub(in crate::execution) fn restore_children(

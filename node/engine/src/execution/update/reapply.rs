@@ -128,10 +128,13 @@ impl Execution<'_, '_> {
         self.end_update_callbacks(&update_id, None)
     }
 
-    /// A rejection leaves no event. An admitted update that no task will carry was rejected.
-    pub(in crate::execution) fn replay_rejections(&mut self) -> Result<(), Fault> {
+    /// A rejection leaves no event. So an import says which of the admitted updates were rejected.
+    pub(in crate::execution) fn replay_rejections(
+        &mut self,
+        was_rejected: impl Fn(&str) -> bool,
+    ) -> Result<(), Fault> {
         for open in self.open_updates()? {
-            if open.update.state.is_unanswered() {
+            if open.update.state.is_unanswered() && was_rejected(&open.update_id) {
                 let end = UpdateEnd::Rejected(Box::default());
                 self.drop_update(open.key, &open.update_id, &open.update, end)?;
             }

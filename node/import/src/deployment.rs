@@ -83,14 +83,23 @@ fn choices(
     ))
 }
 
-async fn copy(pass: &Pass<'_>, name: &str) -> Result<(), Error> {
-    let original = describe(pass.source, name).await?;
+async fn compare(
+    pass: &Pass<'_>,
+    name: &str,
+    original: Option<&wire::DescribeWorkerDeploymentResponse>,
+) -> Result<(), Error> {
     if pass.mode == Mode::Compare
-        && choices(original.as_ref()) != choices(describe(pass.target, name).await?.as_ref())
+        && choices(original) != choices(describe(pass.target, name).await?.as_ref())
     {
         return Err(Error::Refused(MOVED_ON.to_owned()));
     }
+    Ok(())
+}
+
+async fn copy(pass: &Pass<'_>, name: &str) -> Result<(), Error> {
+    let original = describe(pass.source, name).await?;
     let Some(mut original) = original else {
+        compare(pass, name, None).await?;
         return pass
             .write(name, Step::Remove(ImportKind::Deployment.into()))
             .await;
@@ -108,7 +117,7 @@ async fn copy(pass: &Pass<'_>, name: &str) -> Result<(), Error> {
         };
         let version: Option<wire::DescribeWorkerDeploymentVersionResponse> =
             found(pass.source.call(request).await)?;
-        // The version may have been deleted since the deployment was described.
+        // Temporal can list a version that it does not have.
         if let Some(version) = version {
             for queue in &version.version_task_queues {
                 queue::copy_one(pass, &queue.name, queue.r#type()).await?;
@@ -117,6 +126,7 @@ async fn copy(pass: &Pass<'_>, name: &str) -> Result<(), Error> {
             info.version_summaries.push(summary);
         }
     }
+    compare(pass, name, Some(&original)).await?;
     let described = original.encode_to_vec().into();
     pass.write(
         name,

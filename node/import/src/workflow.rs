@@ -257,11 +257,20 @@ async fn copy(
     if upload.finish(step).await? == ImportOutcome::Outdated {
         return Ok(Visited::Busy);
     }
+    read_back(pass, run, original, events.digest().await?).await
+}
+
+/// `history` is the hash of the original's events.
+async fn read_back(
+    pass: &Pass<'_>,
+    run: &Named,
+    original: &Described,
+    history: u64,
+) -> Result<Visited, Error> {
     let Some(copy) = Described::read(pass.target, run).await? else {
         // A later run of its id has replaced it, so it has closed.
         return Ok(Visited::Busy);
     };
-    let history = events.digest().await?;
     let differs = match Reader::new(pass.target, run, &copy.info).digest().await? == history {
         true => compare::difference(original, &copy),
         false => Some("history"),

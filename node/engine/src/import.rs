@@ -42,6 +42,8 @@ pub const NOTE_KEY: &str = "steadfast.import";
 
 /// Limits the runs of one confirmation or question.
 pub const RUNS_MAX: usize = 1_000;
+/// Limits the request ids of signals in a step. Temporal lets a run take as many signals.
+pub const REQUEST_IDS_MAX: usize = 10_000;
 
 impl Namespace {
     /// Returns whether the namespace refuses all calls but reads.

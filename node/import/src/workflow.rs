@@ -12,6 +12,7 @@ use crate::server::{Error, Server, found};
 use history::{Reader, Upload};
 use prost::Message;
 use steadfast_engine::event::Attributes;
+use steadfast_engine::import::REQUEST_IDS_MAX;
 use steadfast_engine::time::Span;
 use steadfast_proto::internal::admin::v1::{ImportOutcome, ImportProof, ImportWorkflow};
 use steadfast_proto::temporal::common::v1::WorkflowExecution;
@@ -25,8 +26,6 @@ use xxhash_rust::xxh3::xxh3_64;
 
 /// A larger description is sent without its memo, which the events have too.
 const DESCRIPTION_BYTES_MAX: usize = 1024 * 1024;
-/// Temporal lets a run take this many signals.
-const REQUEST_IDS_MAX: usize = 10_000;
 
 /// No client repeats a signal this long after the end of its run.
 const REPEATS_END: Span = Span::seconds(3_600);

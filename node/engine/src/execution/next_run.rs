@@ -4,7 +4,7 @@ use super::open::new_run_id;
 use super::{Execution, Opening, child};
 use crate::cron::{self, Cron};
 use crate::event::{Attributes, NewEvent};
-use crate::id::RunRef;
+use crate::id::{RunRef, run_number};
 use crate::read::history::decode_events;
 use crate::reply::Fault;
 use crate::retry;
@@ -204,7 +204,7 @@ impl Execution<'_, '_> {
         continuation: Continuation,
     ) -> Result<NextRun, Fault> {
         let (number, run_id) = new_run_id(self.set);
-
+        debug_assert_eq!(run_number(&run_id), Some(number));
         started
             .continued_execution_run_id
             .clone_from(&self.run.run_id);

@@ -6,7 +6,7 @@ use super::{Api, nexus_endpoint, oversize};
 use crate::shard::Class;
 use bytes::Bytes;
 use prost::{Message, Name};
-use steadfast_engine::import::{self, RUNS_MAX};
+use steadfast_engine::import::{self, REQUEST_IDS_MAX, RUNS_MAX};
 use steadfast_engine::read::{namespace, resolve, schedule};
 use steadfast_engine::{Mutation, Reply};
 use steadfast_proto::internal::admin::v1::{self as wire, import_request::Step};
@@ -15,9 +15,6 @@ use steadfast_proto::temporal::nexus::v1::Endpoint;
 use steadfast_proto::temporal::taskqueue::v1::TaskQueueConfig;
 use steadfast_proto::temporal::workflowservice::v1 as service;
 use tonic::{Request, Status};
-
-/// Limits the request ids of signals in a step. Temporal lets a run take as many signals.
-const REQUEST_IDS_MAX: usize = 10_000;
 
 pub(super) async fn import(
     api: &Api,

@@ -40,6 +40,8 @@ pub mod services;
 
 /// The encoded `FileDescriptorSet` of Temporal's API.
 pub const TEMPORAL_DESCRIPTORS: &[u8] = include_bytes!("../temporal.binpb");
+/// The same as engine versions 1 to 3 know it.
+pub const TEMPORAL_DESCRIPTORS_1: &[u8] = include_bytes!("../temporal-1.binpb");
 /// The encoded `FileDescriptorSet` of our AdminService.
 pub const ADMIN_DESCRIPTORS: &[u8] = include_bytes!(concat!(env!("OUT_DIR"), "/admin.binpb"));
 

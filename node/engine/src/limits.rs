@@ -9,15 +9,19 @@
 mod callback;
 mod deployment;
 mod entries;
+mod features;
 mod keys;
 mod nexus;
+mod object;
 mod older;
 mod resolved;
 #[cfg(test)]
 mod tests;
 mod value;
 
+pub(crate) use features::Features;
 pub use nexus::NexusLimits;
+pub(crate) use object::Object;
 pub use older::{check_value, limits_of};
 pub(crate) use resolved::{NamespaceLimits, Resolved};
 
@@ -59,6 +63,14 @@ pub(crate) fn is_checked_by_shell(key: &str) -> bool {
         "matching.longPollExpirationInterval",
     ];
     KEYS.iter().any(|known| known.eq_ignore_ascii_case(key))
+}
+
+/// Returns the rule without which a key has no effect. Before that rule, `apply` stores any value.
+pub(crate) fn rule_of_key(key: &str) -> Option<crate::rules::Rule> {
+    let Kind::Feature(feature) = UsedKey::find(key)?.kind else {
+        return None;
+    };
+    Some(feature.rule())
 }
 
 /// Reads the value of a key that holds a duration.

@@ -69,3 +69,12 @@ pub(crate) fn change(set: &WriteSet<'_>, namespace: &mut Namespace, retention: S
         span: before.0,
     });
 }
+
+#[derive(Debug, Default, PartialEq)]
+pub(crate) struct RetentionRules;
+
+impl RetentionRules {
+    pub(crate) fn parse(_: crate::limits::Object<'_>) -> Result<Self, String> {
+        Err("not built yet".to_owned())
+    }
+}

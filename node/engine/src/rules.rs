@@ -197,6 +197,14 @@ rules! {
     ReservedNamesInCommands 4
         "A child or continue-as-new cannot name a task queue that begins with `/_sys/`, which no worker can poll. No command changes the search attributes of deployments.";
     Imports 4 "Namespaces and executions can be imported.";
+    NewestApi 4
+        "Nexus operations keep their serialization context. A standalone activity can start eagerly.";
+    WorkflowLimits 4 "Rules limit the number of running workflows. Further runs wait for a place.";
+    ActivityLimits 4 "A task queue can limit the number of its running activities.";
+    LikeInBatches 4 "The filter of a batch job can contain `LIKE`.";
+    RetentionByStatus 4
+        "The retention of a run can depend on its status and type. An older run does not become the current one when a newer one expires.";
+    Notifications 4 "The end of a workflow can be posted to an address.";
 }
 
 impl Meta {
@@ -205,6 +213,15 @@ impl Meta {
     #[must_use]
     pub fn follows(&self, rule: Rule) -> bool {
         self.engine_version >= rule.since()
+    }
+
+    /// Refuses a mutation that comes before its rule.
+    pub(crate) fn require(&self, rule: Rule, what: &str) -> Result<(), Refusal> {
+        if self.follows(rule) {
+            return Ok(());
+        }
+        let text = format!("{what} needs engine version {}", rule.since());
+        Err(Refusal::FailedPrecondition(text))
     }
 }
 
@@ -227,11 +244,7 @@ impl WriteSet<'_> {
 
     /// Refuses a mutation that comes before its rule.
     pub(crate) fn require(&self, rule: Rule, what: &str) -> Result<(), Refusal> {
-        if self.follows(rule) {
-            return Ok(());
-        }
-        let text = format!("{what} needs engine version {}", rule.since());
-        Err(Refusal::FailedPrecondition(text))
+        self.meta.require(rule, what)
     }
 
     /// The time zone data that schedules use.

@@ -49,7 +49,10 @@ macro_rules! without_messages {
 
 /// All versions of Temporal's messages, each with the engine version that introduced it. The last
 /// one is `proto/temporal.binpb`.
-const SCHEMAS: &[(u32, &[u8])] = &[(1, steadfast_proto::TEMPORAL_DESCRIPTORS)];
+const SCHEMAS: &[(u32, &[u8])] = &[
+    (1, steadfast_proto::TEMPORAL_DESCRIPTORS_1),
+    (4, steadfast_proto::TEMPORAL_DESCRIPTORS),
+];
 
 /// All versions of Temporal's messages except the newest.
 pub(crate) static OLDER: LazyLock<Vec<Schema>> = LazyLock::new(|| {

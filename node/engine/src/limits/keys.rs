@@ -3,6 +3,7 @@
 
 use super::callback::CallbackKey;
 use super::deployment::DeploymentKey;
+use super::features::FeatureKey;
 use super::nexus::NexusKey;
 use super::older::{check_new_value, set_limit};
 use super::resolved::NamespaceLimits;
@@ -42,6 +43,7 @@ pub(super) enum Kind {
     AttributeBytes,
     AllAttributesBytes,
     Deployment(DeploymentKey),
+    Feature(FeatureKey),
     /// A list of patterns for the addresses of outgoing calls.
     Addresses,
     /// A list of texts.
@@ -157,6 +159,10 @@ keys! {
     Cluster Duration "callback.retryPolicy.initialInterval";
     Cluster Duration "callback.retryPolicy.maxInterval";
     Namespace Duration "callback.request.timeout";
+    Namespace Feature "steadfast.workflowLimits" => FeatureKey::WorkflowLimits;
+    Namespace Feature "steadfast.queueConcurrency" => FeatureKey::ActivityLimits;
+    Namespace Feature "steadfast.retention" => FeatureKey::Retention;
+    Namespace Feature "steadfast.notifications" => FeatureKey::Notifications;
 }
 
 impl UsedKey {
@@ -170,11 +176,18 @@ impl UsedKey {
             return Err("0 would stop every workflow; for no limit, set a large number".to_owned());
         }
         self.set(&mut NamespaceLimits::default(), value)
-            .map_err(|expected| format!("expected {expected}, got {}", value::shown(value)))
     }
 
     /// Puts a value into the limits. Only checks the values that the shell reads.
-    pub(super) fn set(&self, limits: &mut NamespaceLimits, value: &Value) -> Result<(), Expected> {
+    pub(super) fn set(&self, limits: &mut NamespaceLimits, value: &Value) -> Result<(), String> {
+        if let Kind::Feature(key) = self.kind {
+            return key.set(&mut limits.features, value);
+        }
+        self.set_simple(limits, value)
+            .map_err(|expected| format!("expected {expected}, got {}", value::shown(value)))
+    }
+
+    fn set_simple(&self, limits: &mut NamespaceLimits, value: &Value) -> Result<(), Expected> {
         let attributes = &mut limits.search_attributes;
         match self.kind {
             Kind::Plain | Kind::NeverZero => {
@@ -182,6 +195,7 @@ impl UsedKey {
                 check_new_value(&lower, value)?;
                 set_limit(&mut limits.plain, &lower, value)?;
             }
+            Kind::Feature(_) => unreachable!("`set` reads these keys"),
             Kind::Rate => value::check_rate(value)?,
             Kind::Deployment(key) => key.set(&mut limits.deployments, value)?,
             Kind::Duration => value::span(value).map(drop)?,

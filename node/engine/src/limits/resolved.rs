@@ -3,6 +3,7 @@
 
 use super::Scope;
 use super::entries::{self, Entries};
+use super::features::Features;
 use super::keys::{Kind, UsedKey};
 use super::nexus::NexusLimits;
 use super::value;
@@ -34,6 +35,7 @@ pub(crate) struct NamespaceLimits {
     pub(crate) nexus: NexusLimits,
     pub(crate) mutation_steps: u64,
     pub(crate) deployments: DeploymentSettings,
+    pub(crate) features: Features,
 }
 
 impl Default for NamespaceLimits {
@@ -49,6 +51,7 @@ impl Default for NamespaceLimits {
             nexus: NexusLimits::default(),
             mutation_steps: MUTATION_STEPS,
             deployments: DeploymentSettings::default(),
+            features: Features::default(),
         }
     }
 }

@@ -4,7 +4,7 @@ use super::handler::{Handler, Source};
 use super::settings_size;
 use crate::budget::{self, BUDGET_KEY, MUTATION_STEPS};
 use crate::limits::{
-    Resolved, check_entries, check_value, is_checked_by_shell, is_never_zero, limits_of,
+    Resolved, check_entries, check_value, is_checked_by_shell, is_never_zero, limits_of, rule_of_key,
 };
 use crate::read::namespace;
 use crate::reply::{Refusal, Reply, Stop};
@@ -25,8 +25,12 @@ impl Handler for SetConfig<'_> {
 
     fn check(&self, tables: &dyn Tables) -> Result<(), Stop> {
         // Under the rule, `apply` makes these checks for each entry of a list.
-        if !namespace::meta(tables)?.follows(Rule::ScopedConfig) {
+        let meta = namespace::meta(tables)?;
+        if !meta.follows(Rule::ScopedConfig) {
             self.check_plain_value()?;
+        }
+        if let Some(rule) = rule_of_key(self.key).filter(|_| self.value.is_some()) {
+            meta.require(rule, self.key)?;
         }
         if let Some(json) = self
             .value
@@ -73,7 +77,8 @@ pub(super) fn change_config<'a>(
     changes: impl IntoIterator<Item = (&'a str, Option<&'a str>)>,
 ) -> Result<(), Stop> {
     let is_scoped = set.follows(Rule::ScopedConfig);
-    let check = |key, json| match is_scoped && !is_checked_by_shell(key) {
+    let is_known = |key| rule_of_key(key).is_none_or(|rule| set.follows(rule));
+    let check = |key, json| match is_scoped && is_known(key) && !is_checked_by_shell(key) {
         true => check_entries(key, json),
         false => check_value(key, json),
     };

@@ -210,7 +210,10 @@ impl Api {
         let takes = match NamespaceState::try_from(found.state) {
             Ok(NamespaceState::Registered) => true,
             Ok(NamespaceState::Deprecated) => required == RequiredState::Open,
-            Ok(NamespaceState::Deleted | NamespaceState::Unspecified) | Err(_) => false,
+            Ok(
+                NamespaceState::Deleted | NamespaceState::SoftDeleted | NamespaceState::Unspecified,
+            )
+            | Err(_) => false,
         };
         if takes {
             return Ok(found);

@@ -234,6 +234,7 @@ impl<I: Arguments, O: Value> ActivityCall<I, O> {
                 heartbeat_timeout: options.heartbeat_timeout.map(to_wire),
                 retry_policy: options.retry_policy.clone(),
                 request_eager_execution: !options.disable_eager_execution,
+                session_options: None,
                 priority: options.priority.clone(),
             };
             let attributes = Attributes::ScheduleActivityTaskCommandAttributes(attributes);

@@ -94,6 +94,12 @@ fn mutation(set: &WriteSet<'_>, job: &BatchJob, target: &BatchTarget) -> Result<
         Operation::CancelActivitiesOperation(operation) => call.cancel_activity(operation),
         Operation::TerminateActivitiesOperation(operation) => call.terminate_activity(operation),
         Operation::DeleteActivitiesOperation(_) => call.delete_activity(),
+        Operation::CancelNexusOperationsOperation(_)
+        | Operation::TerminateNexusOperationsOperation(_)
+        | Operation::DeleteNexusOperationsOperation(_) => {
+            let text = "batch jobs for Nexus operations are not implemented";
+            return Err(Refusal::InvalidArgument(text.to_owned()).into());
+        }
     })
 }
 

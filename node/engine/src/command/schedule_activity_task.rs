@@ -67,6 +67,7 @@ pub(super) fn apply(
         retry_policy: Some(retry_policy),
         use_workflow_build_id: attributes.use_workflow_build_id,
         priority: attributes.priority,
+        session_options: None,
     };
     let event = Attributes::ActivityTaskScheduledEventAttributes(scheduled.clone());
     let event_id = execution.add_event(head.event(event));

@@ -199,6 +199,11 @@ pub fn kind_of(operation: Option<&Operation>) -> ExecutionKind {
             | Operation::DeleteActivitiesOperation(_),
         ) => ExecutionKind::Activity,
         Some(
+            Operation::CancelNexusOperationsOperation(_)
+            | Operation::TerminateNexusOperationsOperation(_)
+            | Operation::DeleteNexusOperationsOperation(_),
+        ) => ExecutionKind::NexusOperation,
+        Some(
             Operation::TerminationOperation(_)
             | Operation::SignalOperation(_)
             | Operation::CancellationOperation(_)
@@ -228,6 +233,9 @@ fn operation_type(operation: Option<&Operation>) -> BatchOperationType {
         Some(Operation::CancelActivitiesOperation(_)) => Type::CancelActivity,
         Some(Operation::TerminateActivitiesOperation(_)) => Type::TerminateActivity,
         Some(Operation::DeleteActivitiesOperation(_)) => Type::DeleteActivity,
+        Some(Operation::CancelNexusOperationsOperation(_)) => Type::CancelNexusOperation,
+        Some(Operation::TerminateNexusOperationsOperation(_)) => Type::TerminateNexusOperation,
+        Some(Operation::DeleteNexusOperationsOperation(_)) => Type::DeleteNexusOperation,
         None => Type::Unspecified,
     }
 }
@@ -245,6 +253,11 @@ fn identity(operation: Option<&Operation>) -> &str {
         Some(Operation::UpdateActivityOptionsOperation(operation)) => &operation.identity,
         Some(Operation::CancelActivitiesOperation(operation)) => &operation.identity,
         Some(Operation::TerminateActivitiesOperation(operation)) => &operation.identity,
-        Some(Operation::DeleteActivitiesOperation(_)) | None => "",
+        Some(Operation::CancelNexusOperationsOperation(operation)) => &operation.identity,
+        Some(Operation::TerminateNexusOperationsOperation(operation)) => &operation.identity,
+        Some(
+            Operation::DeleteActivitiesOperation(_) | Operation::DeleteNexusOperationsOperation(_),
+        )
+        | None => "",
     }
 }

@@ -182,6 +182,7 @@ fn compute_summary(config: compute::ComputeConfig) -> compute::ComputeConfigSumm
         let summary = compute::ComputeConfigScalingGroupSummary {
             task_queue_types: group.task_queue_types,
             provider_type: group.provider.unwrap_or_default().r#type,
+            region_ids: group.region_ids,
         };
         (name, summary)
     });

@@ -127,7 +127,7 @@ fn compute_update(args: &Args) -> wire::UpdateWorkerDeploymentVersionComputeConf
             r#type: args.get_or("provider", ""),
             ..Default::default()
         }),
-        scaler: None,
+        ..Default::default()
     };
     let update = compute::ComputeConfigScalingGroupUpdate {
         scaling_group: Some(group),

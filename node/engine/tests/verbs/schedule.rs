@@ -82,6 +82,7 @@ fn patch(script: &Script, args: &Args) -> schedule::SchedulePatch {
         backfill_request: backfill.into_iter().collect(),
         pause: args.get_or("pause", ""),
         unpause: args.get_or("unpause", ""),
+        time_skipping_config: None,
     }
 }
 

@@ -44,6 +44,7 @@ pub(crate) async fn start_activity_execution(
                 link: Some(Link {
                     variant: Some(link::Variant::Activity(started_activity)),
                 }),
+                eager_activity_task: None,
             })
         }
         other => Err(Api::unexpected_reply(&other)),
@@ -170,6 +171,7 @@ pub(crate) async fn poll_activity_execution(
     Ok(wire::PollActivityExecutionResponse {
         run_id: run.run_id.clone(),
         outcome,
+        propagated_nexus_serialization_context: None,
     })
 }
 

@@ -182,6 +182,9 @@ rpcs! { OPERATOR = Operator, OperatorService for Handlers in operator, answered;
     update_nexus_endpoint(UpdateNexusEndpointRequest) -> UpdateNexusEndpointResponse: Write, SystemAdmin, Nexus = nexus_endpoint::update_nexus_endpoint;
     delete_nexus_endpoint(DeleteNexusEndpointRequest) -> DeleteNexusEndpointResponse: Write, SystemAdmin, Nexus = nexus_endpoint::delete_nexus_endpoint;
     list_nexus_endpoints(ListNexusEndpointsRequest) -> ListNexusEndpointsResponse: Read, SystemReader = nexus_endpoint::list_nexus_endpoints;
+    soft_delete_namespace(SoftDeleteNamespaceRequest) -> SoftDeleteNamespaceResponse: Write, Admin = plain!();
+    restore_namespace(RestoreNamespaceRequest) -> RestoreNamespaceResponse: Write, Admin = plain!();
+    describe_namespace_restore(DescribeNamespaceRestoreRequest) -> DescribeNamespaceRestoreResponse: Read, Admin = plain!();
 }
 
 rpcs! { ADMIN = Admin, AdminService for AdminApi in own, Response::new;

@@ -281,6 +281,7 @@ pub(crate) fn namespace_invalid_state(
         Ok(NamespaceState::Registered) => "Registered",
         Ok(NamespaceState::Deprecated) => "Deprecated",
         Ok(NamespaceState::Deleted) => "Deleted",
+        Ok(NamespaceState::SoftDeleted) => "SoftDeleted",
         Ok(NamespaceState::Unspecified) | Err(_) => "Unspecified",
     };
     let (allowed, names): (&[NamespaceState], _) = if only_registered {

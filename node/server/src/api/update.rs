@@ -160,6 +160,7 @@ pub(super) fn response(
         outcome,
         stage,
         link: Some(link),
+        propagated_nexus_serialization_context: None,
     })
 }
 
@@ -258,5 +259,6 @@ pub(crate) async fn poll_workflow_execution_update(
         outcome,
         stage,
         update_ref: Some(self::update_ref(&run, &run_id, &update_id)),
+        propagated_nexus_serialization_context: None,
     })
 }

@@ -190,6 +190,7 @@ fn acts_on_closed(operation: Option<&Operation>) -> bool {
         Some(
             Operation::DeletionOperation(_)
             | Operation::DeleteActivitiesOperation(_)
+            | Operation::DeleteNexusOperationsOperation(_)
             | Operation::ResetOperation(_),
         ) => true,
         Some(
@@ -201,7 +202,9 @@ fn acts_on_closed(operation: Option<&Operation>) -> bool {
             | Operation::ResetActivitiesOperation(_)
             | Operation::UpdateActivityOptionsOperation(_)
             | Operation::CancelActivitiesOperation(_)
-            | Operation::TerminateActivitiesOperation(_),
+            | Operation::TerminateActivitiesOperation(_)
+            | Operation::CancelNexusOperationsOperation(_)
+            | Operation::TerminateNexusOperationsOperation(_),
         )
         | None => false,
     }

@@ -105,6 +105,11 @@ fn check_operation(operation: &Operation, limits: &Limits) -> Result<(), Status>
         | Operation::CancelActivitiesOperation(_)
         | Operation::TerminateActivitiesOperation(_)
         | Operation::DeleteActivitiesOperation(_) => Ok(()),
+        Operation::CancelNexusOperationsOperation(_)
+        | Operation::TerminateNexusOperationsOperation(_)
+        | Operation::DeleteNexusOperationsOperation(_) => Err(Status::unimplemented(
+            "batch jobs for Nexus operations are not implemented",
+        )),
     }
 }
 

@@ -174,6 +174,7 @@ pub(crate) async fn poll_nexus_operation_execution(
             .map_or(Stage::Started, |_| Stage::Closed)
             .into(),
         operation_token: read::operation(&view, &run).map_err(to_status)?.token,
+        propagated_nexus_serialization_context: None,
         outcome: run.outcome.clone().map(|outcome| match outcome {
             NexusOutcome::Result(result) => Outcome::Result(result.0),
             NexusOutcome::Failure(failure) => Outcome::Failure(failure.0),

@@ -17,8 +17,8 @@ const UPDATE_PROTOCOL: &str = "temporal.api.update.v1";
 
 /// A worker's answer to an update.
 enum Answer {
-    Acceptance(Acceptance),
-    Rejection(Rejection),
+    Acceptance(Box<Acceptance>),
+    Rejection(Box<Rejection>),
     Response(Response),
 }
 
@@ -80,9 +80,9 @@ fn apply_message(
     };
     let bytes = &*body.value;
     let answer = if kind == Acceptance::NAME {
-        Answer::Acceptance(execution.set.decode(bytes).map_err(undecodable)?)
+        Answer::Acceptance(Box::new(execution.set.decode(bytes).map_err(undecodable)?))
     } else if kind == Rejection::NAME {
-        Answer::Rejection(execution.set.decode(bytes).map_err(undecodable)?)
+        Answer::Rejection(Box::new(execution.set.decode(bytes).map_err(undecodable)?))
     } else if kind == Response::NAME {
         Answer::Response(execution.set.decode(bytes).map_err(undecodable)?)
     } else {
@@ -120,7 +120,7 @@ fn apply_answer(
             execution.accept_update(update_id, &acceptance, in_this_task)?;
         }
         Answer::Rejection(rejection) => {
-            execution.reject_update(update_id, rejection, in_this_task)?;
+            execution.reject_update(update_id, *rejection, in_this_task)?;
         }
         Answer::Response(response) => {
             execution.complete_update(update_id, response, in_this_task)?;

@@ -24,7 +24,7 @@ enum Kind {
     Delete,
     Signal { signal: String, input: Input },
     Reset(ResetOptions),
-    UpdateOptions(WorkflowOptionsUpdate),
+    UpdateOptions(Box<WorkflowOptionsUpdate>),
     UnpauseActivities(UnpauseActivitiesOptions),
     ResetActivities(ResetActivitiesOptions),
 }
@@ -72,7 +72,7 @@ impl BatchOperation {
 
     /// Changes the options of running workflows.
     pub fn update_options(update: WorkflowOptionsUpdate) -> Self {
-        Self(Kind::UpdateOptions(update))
+        Self(Kind::UpdateOptions(Box::new(update)))
     }
 
     /// Unpauses activities of running workflows.

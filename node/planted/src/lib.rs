@@ -129,6 +129,14 @@ bugs! {
         "A batch job counts operations that it does not apply.";
     EndedOperationStays "ended_operation_stays" "node/engine"
         "A Nexus operation that has ended still takes the answer to its call.";
+    PlaceBeyondLimit "place_beyond_limit" "node/engine"
+        "One run more than the limit is admitted.";
+    FreedPlaceStaysEmpty "freed_place_stays_empty" "node/engine"
+        "A terminated or cancelled run frees its place, but admits nobody.";
+    AttemptBeyondLimit "attempt_beyond_limit" "node/engine"
+        "A claim that rides with a mutation or is eager ignores the limit of activities.";
+    NotificationIsLost "notification_is_lost" "node"
+        "A notification is dropped after a failed attempt.";
 }
 
 impl Bug {

@@ -40,6 +40,7 @@ macro_rules! without_messages {
             | Mutation::ReleaseRun(_)
             | Mutation::RaiseEngineVersion(_)
             | Mutation::PurgeNamespace(_)
+            | Mutation::EndNotifications { .. }
             | Mutation::FailLostWorkflowTask { .. }
             | Mutation::AdvanceBatchOperation { .. }
             | Mutation::DeleteNamespace { .. }
@@ -73,13 +74,34 @@ const DEPTH_MAX: u32 = 128;
 pub(crate) struct Schema {
     /// The first engine version that does not use this schema.
     until: u32,
-    messages: FieldTypes,
+    /// The messages that can contain a newer field, each with the fields that lead to one. A newer
+    /// field itself has no type.
+    changed: FieldTypes,
 }
 
 impl Schema {
     fn new(until: u32, set: &FileDescriptorSet) -> Self {
-        let messages = field_types(set);
-        Self { until, messages }
+        let newest = FileDescriptorSet::decode(steadfast_proto::TEMPORAL_DESCRIPTORS);
+        let newest = field_types(&newest.expect("a test decodes them"));
+        let (known, mut changed) = (field_types(set), FieldTypes::new());
+        // Each round finds the messages that contain those of the round before.
+        loop {
+            let mut next = FieldTypes::new();
+            for (name, known) in &known {
+                for (tag, inner) in newest.get(name).into_iter().flatten() {
+                    let inner = inner.as_ref().filter(|inner| changed.contains_key(*inner));
+                    let is_new = !known.contains_key(tag);
+                    if is_new || inner.is_some() {
+                        let inner = inner.filter(|_| !is_new).cloned();
+                        next.entry(name.clone()).or_default().insert(*tag, inner);
+                    }
+                }
+            }
+            if next == changed {
+                return Self { until, changed };
+            }
+            changed = next;
+        }
     }
 
     /// Returns the schema that an engine version uses; `None` if it is the newest.
@@ -87,23 +109,23 @@ impl Schema {
         older.iter().find(|schema| engine_version < schema.until)
     }
 
-    /// Removes unknown fields from an encoded message. Malformed bytes stay, so that decoding them
+    /// Removes newer fields from an encoded message. Malformed bytes stay, so that decoding them
     /// gives the same error.
     fn known_fields(&self, message: &str, bytes: &[u8], depth: u32) -> Vec<u8> {
-        let fields = self.messages.get(message);
+        let fields = self.changed.get(message);
         let (mut rest, mut known) = (bytes, Vec::with_capacity(bytes.len()));
         while depth > 0
             && let Some(field) = next_field(&mut rest)
         {
-            let Some(message) = fields.and_then(|fields| fields.get(&field.tag)) else {
-                continue;
-            };
-            let (Some(message), Some(content)) = (message, field.content) else {
-                known.extend(field.bytes);
-                continue;
-            };
-            let content = self.known_fields(message, content, depth - 1);
-            put_field(field.tag, &content, &mut known);
+            let change = fields.and_then(|fields| fields.get(&field.tag));
+            match (change, field.content) {
+                (Some(None), _) => {}
+                (Some(Some(inner)), Some(content)) => {
+                    let content = self.known_fields(inner, content, depth - 1);
+                    put_field(field.tag, &content, &mut known);
+                }
+                (Some(Some(_)), None) | (None, _) => known.extend(field.bytes),
+            }
         }
         known.extend(rest);
         known
@@ -115,8 +137,16 @@ impl Schema {
     }
 
     pub(crate) fn strip<M: Message + Name + Default>(&self, request: &mut Proto<M>) {
-        let known = self.decode(&request.encode_to_vec());
-        *request = Proto(known.expect("what was just encoded can be decoded"));
+        let name = M::full_name();
+        if !self.changed.contains_key(&name) {
+            return;
+        }
+        let whole = request.encode_to_vec();
+        let known = self.known_fields(&name, &whole, DEPTH_MAX);
+        if known.len() < whole.len() {
+            let known = M::decode(Bytes::from(known));
+            *request = Proto(known.expect("what was just encoded can be decoded"));
+        }
     }
 
     /// Returns a mutation whose requests have only known fields.
@@ -195,7 +225,7 @@ impl WriteSet<'_> {
     }
 }
 
-/// Message types by name, with their fields by tag. A field that holds a message has its type.
+/// Message types by name, with their fields by tag. A field of a message or enum has that type.
 type FieldTypes = BTreeMap<String, BTreeMap<u32, Option<String>>>;
 
 pub(crate) fn field_types(set: &FileDescriptorSet) -> FieldTypes {

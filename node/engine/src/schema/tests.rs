@@ -3,6 +3,7 @@ use crate::mutation::Proposed;
 use crate::read::memory::Memory;
 use crate::tables::Record;
 use crate::{ENGINE_VERSION, Timestamp};
+use prost_types::field_descriptor_proto::Type;
 use steadfast_proto::temporal::common::v1::{Payload, Payloads, WorkflowType};
 use steadfast_proto::temporal::history::v1::History;
 use steadfast_proto::temporal::taskqueue::v1::TaskQueue;
@@ -12,7 +13,7 @@ use xxhash_rust::xxh3::xxh3_64;
 
 /// The engine version and the checksum of each version of Temporal's messages. Add lines, but never
 /// change any.
-const RECORDED: &[(u32, u64)] = &[(1, 0xb311_2e7a_6304_d8c2)];
+const RECORDED: &[(u32, u64)] = &[(1, 0xb311_2e7a_6304_d8c2), (4, 0x865a_36fb_dc91_3f63)];
 
 fn descriptors(bytes: &[u8]) -> FileDescriptorSet {
     FileDescriptorSet::decode(bytes).unwrap()
@@ -218,4 +219,38 @@ fn today_s_messages_know_every_field_of_the_recorded_mutations() {
         mutations += 1;
     }
     assert!(mutations > 20, "{mutations} mutations");
+}
+
+/// Encodes a message with each of its fields, down to a depth. Lists of numbers are packed.
+fn filled(types: &BTreeMap<String, &DescriptorProto>, name: &str, depth: u32) -> Vec<u8> {
+    let mut fields: Vec<_> = types[name].field.iter().collect();
+    fields.sort_by_key(|field| field.number());
+    let mut bytes = Vec::new();
+    for field in fields {
+        let content = match field.r#type() {
+            Type::Message if depth > 0 => filled(types, &field.type_name()[1..], depth - 1),
+            Type::Message => Vec::new(),
+            // As a message, these bytes would be the field 1.
+            _ => vec![8, 1],
+        };
+        put_field(field.number().try_into().unwrap(), &content, &mut bytes);
+    }
+    bytes
+}
+
+#[test]
+fn each_older_message_loses_exactly_its_newer_fields() {
+    let newest = descriptors(steadfast_proto::TEMPORAL_DESCRIPTORS);
+    let newest = messages(&newest);
+    for (schema, (_, older)) in OLDER.iter().zip(SCHEMAS) {
+        let older = descriptors(older);
+        let (older, mut shortened) = (messages(&older), 0);
+        for name in older.keys().filter(|name| name.starts_with("temporal.")) {
+            let whole = filled(&newest, name, 4);
+            let known = schema.known_fields(name, &whole, DEPTH_MAX);
+            assert!(known == filled(&older, name, 4), "{name}");
+            shortened += usize::from(known != whole);
+        }
+        assert!(shortened > 0);
+    }
 }

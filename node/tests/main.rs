@@ -12,6 +12,8 @@ mod client_port;
 mod dev;
 mod documents;
 mod hardship;
+mod newest_api;
+mod notifications;
 mod one_node;
 mod operator_calls;
 mod options;

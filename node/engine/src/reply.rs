@@ -5,7 +5,7 @@ use crate::effect::AssignedTask;
 use crate::id::RunRef;
 use steadfast_proto::temporal::activity::v1::ActivityOptions;
 use steadfast_proto::temporal::common::v1 as common;
-use steadfast_proto::temporal::nexus::v1::Endpoint;
+use steadfast_proto::temporal::nexus::v1::{Endpoint, PropagatedSerializationContext};
 use steadfast_proto::temporal::taskqueue::v1::TaskQueueConfig;
 use steadfast_proto::temporal::workflow::v1::WorkflowExecutionOptions;
 
@@ -37,6 +37,8 @@ pub enum Reply {
         run_id: String,
         /// Number of the update within the run.
         sequence: u64,
+        /// A rejection deletes the record, but its failure is encoded with this context.
+        nexus_context: Option<Box<PropagatedSerializationContext>>,
     },
     /// ExecuteMultiOperation: the replies of both operations.
     MultiOperation {
@@ -74,6 +76,8 @@ pub enum Reply {
         run_id: String,
         /// False if an existing run was used.
         started: bool,
+        /// The first attempt, if the start was eager.
+        eager_task: Option<Box<AssignedTask>>,
     },
     /// The options of an activity after an operator has changed them.
     ActivityOptions(Box<ActivityOptions>),

@@ -107,7 +107,8 @@ impl<'a> Pass<'a> {
         described: &wire::DescribeNamespaceResponse,
     ) -> Result<Self, Error> {
         let info = described.namespace_info.clone().unwrap_or_default();
-        if info.data.contains_key(NOTE_KEY) || info.state() == NamespaceState::Deleted {
+        let deleted = [NamespaceState::Deleted, NamespaceState::SoftDeleted];
+        if info.data.contains_key(NOTE_KEY) || deleted.contains(&info.state()) {
             let (name, address) = (source.namespace(), source.address());
             return Err(Error::Refused(format!(
                 "the namespace {name} of {address} is deleted, or a copy that is not released; check --from"

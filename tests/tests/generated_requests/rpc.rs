@@ -7,6 +7,7 @@ use prost_reflect::{DescriptorPool, MethodDescriptor};
 use std::collections::BTreeMap;
 use std::sync::LazyLock;
 use std::time::{Duration, Instant};
+use steadfast_proto::{ADMIN_DESCRIPTORS, TEMPORAL_DESCRIPTORS};
 use tonic::transport::Channel;
 use tonic::{Code, Request, Status};
 
@@ -24,8 +25,14 @@ const TRANSIENT: [&str; 5] = [
     "too many requests are on their way",
 ];
 
-pub(crate) static POOL: LazyLock<DescriptorPool> =
-    LazyLock::new(|| DescriptorPool::decode(steadfast_proto::TEMPORAL_DESCRIPTORS).unwrap());
+pub(crate) static POOL: LazyLock<DescriptorPool> = LazyLock::new(|| {
+    let both = [TEMPORAL_DESCRIPTORS, ADMIN_DESCRIPTORS].concat();
+    DescriptorPool::decode(&*both).unwrap()
+});
+
+const ADMIN: &str = "steadfast.admin.v1.AdminService";
+/// The RPCs of the AdminService that get requests. Most others would change the cluster itself.
+const OF_ADMIN: [&str; 1] = ["DescribeLimits"];
 
 /// Every RPC that has a handler, by name.
 pub(crate) static RPCS: LazyLock<BTreeMap<String, Rpc>> = LazyLock::new(|| {
@@ -34,8 +41,12 @@ pub(crate) static RPCS: LazyLock<BTreeMap<String, Rpc>> = LazyLock::new(|| {
     for service in [
         "temporal.api.workflowservice.v1.WorkflowService",
         "temporal.api.operatorservice.v1.OperatorService",
+        ADMIN,
     ] {
         for method in POOL.get_service_by_name(service).unwrap().methods() {
+            if service == ADMIN && !OF_ADMIN.contains(&method.name()) {
+                continue;
+            }
             let row = format!("({}) ->", method.input().name());
             if handlers
                 .lines()

@@ -59,6 +59,8 @@ fn is_dull(path: &[FieldDescriptor]) -> bool {
         "failure_info",
         "override",
         "skipping_config",
+        "state_propagation",
+        "session_options",
         "heartbeat",
         "markers",
     ];

@@ -41,6 +41,18 @@ const RULES: &[(Usual, &str)] = &[
          request_cancel_nexus_operation_command_attributes cancel_activities_operation \
          terminate_activities_operation delete_activities_operation",
     ),
+    // The server refuses these features.
+    (
+        Usual::Unset,
+        "session_options time_skipping_state_propagation region_ids \
+         cancel_nexus_operations_operation terminate_nexus_operations_operation \
+         delete_nexus_operations_operation",
+    ),
+    (
+        Usual::Optional,
+        "StartActivityExecutionRequest.request_eager_execution",
+    ),
+    (Usual::Number(1_000), "concurrent_tasks"),
     (Usual::Text("temporal://system"), "Nexus.url"),
     (
         Usual::Required,

@@ -93,7 +93,11 @@ impl Caller {
         };
         let mut service = self.service.clone();
         let polled = service.poll_nexus_operation_execution(request).await;
-        match polled.unwrap().into_inner().outcome.unwrap() {
+        let polled = polled.unwrap().into_inner();
+        let context = polled.propagated_nexus_serialization_context.unwrap();
+        let names = [context.endpoint, context.service, context.operation];
+        assert_eq!(names, ["far", "a b", name]);
+        match polled.outcome.unwrap() {
             Outcome::Result(result) => Ok(result),
             Outcome::Failure(failure) => Err(Box::new(failure)),
         }

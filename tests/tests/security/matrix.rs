@@ -25,7 +25,7 @@ enum Needs {
 fn needs(service: &str, name: &str) -> Needs {
     let begins = |words: &str| words.split(' ').any(|word| name.starts_with(word));
     let is = |words: &str| words.split(' ').any(|word| name == word);
-    if service.ends_with("AdminService") && !is("ListTaskQueues Export") {
+    if service.ends_with("AdminService") && !is("ListTaskQueues Export DescribeLimits") {
         return Needs::System(match name {
             "GetApiKey" => &[],
             "Status" | "Health" | "Digest" | "GetConfig" | "Overview" => READERS,
@@ -38,7 +38,9 @@ fn needs(service: &str, name: &str) -> Needs {
         () if is("GetNexusEndpoint ListNexusEndpoints") => Needs::System(READERS),
         () if name.contains("Cluster") || name.contains("Endpoint") => Needs::System(&["admin"]),
         () if is("DescribeNamespace GetWorkflowExecutionHistory") => Needs::Namespace(&ROLES),
-        () if name.ends_with("Namespace") || begins("AddSearch RemoveSearch") => {
+        () if name.ends_with("Namespace")
+            || begins("AddSearch RemoveSearch DescribeNamespaceRestore") =>
+        {
             Needs::Namespace(&["admin"])
         }
         () if name.starts_with("Poll") && name.ends_with("TaskQueue")
@@ -126,7 +128,7 @@ async fn each_rpc_is_allowed_for_exactly_its_roles() {
         }
     }
     let (rpcs, nodes) = (rpcs(), secured.roles().await);
-    assert!(rpcs.len() >= 157, "{}", rpcs.len());
+    assert!(rpcs.len() >= 161, "{}", rpcs.len());
     for (node, (key, grant)) in nodes
         .iter()
         .flat_map(|node| callers.iter().map(move |it| (node, it)))

@@ -2,15 +2,18 @@
 
 use super::{ActivityExecution, ONLY_ACTIVITY};
 use crate::callback::Callbacks;
+use crate::effect::AssignedTask;
 use crate::execution::activity::{self, options::GivenTimeouts, table};
 use crate::execution::new_run_id;
 use crate::id::{ExecutionKind, RunRef};
+use crate::owner::Owner;
 use crate::proto::Proto;
 use crate::reply::{Fault, Refusal};
 use crate::retry;
+use crate::routing;
 use crate::rules::Rule;
 use crate::search_attribute;
-use crate::tables::{ActivityRun, ActivityState, Namespace, WriteSet};
+use crate::tables::{Activity, ActivityRun, ActivityState, Namespace, WriteSet};
 use crate::time::Span;
 use crate::transition::ABSENT;
 use std::collections::BTreeMap;
@@ -91,8 +94,12 @@ impl<'request> Opening<'request> {
         })
     }
 
-    /// Starts the activity, and gives it to a waiting poll or its queue. Returns the run id.
-    pub(crate) fn open(self, set: &mut WriteSet<'_>) -> Result<String, Fault> {
+    /// Starts the activity, and gives it to the caller, to a waiting poll or to its queue. Returns the
+    /// run id, and the task of an eager start.
+    pub(crate) fn open(
+        self,
+        set: &mut WriteSet<'_>,
+    ) -> Result<(String, Option<AssignedTask>), Fault> {
         let request = self.request;
         let (number, run_id) = new_run_id(set);
         let now = set.now;
@@ -123,24 +130,56 @@ impl<'request> Opening<'request> {
         let mut execution = ActivityExecution::unlisted(set, run);
         // The time-outs begin after the start delay.
         let mut pending = activity::new_activity(ONLY_ACTIVITY, self.scheduled, execution_at);
+        let nexus_context = request.propagated_nexus_serialization_context.clone();
+        pending.added.nexus_context = nexus_context.map(Box::new);
         if self.has_callbacks {
             let (set, run) = (&mut *execution.set, &execution.run.run);
             let totals = pending.added.callbacks.get_or_insert_default();
             Callbacks { set, run, totals }.add(&request.request_id, &request.completion_callbacks);
         }
-        if start_delay.is_zero() {
-            execution
-                .set
-                .record_transition(&table::STARTED_ALONE, ABSENT);
-            activity::schedule_now(&mut execution, pending)?;
-        } else {
-            execution.set.record_transition(&table::DELAYED, ABSENT);
-            pending.state = ActivityState::Backoff {
-                until: execution_at,
-            };
-            activity::store_with_due_times(&mut execution, pending);
-        }
+        let eager_task = first_attempt(&mut execution, pending, request)?;
         execution.finish()?;
-        Ok(run_id)
+        Ok((run_id, eager_task))
     }
+}
+
+/// Stores the first attempt. Returns its task if the caller gets it.
+fn first_attempt(
+    execution: &mut ActivityExecution<'_, '_>,
+    mut pending: Box<Activity>,
+    request: &StartActivityExecutionRequest,
+) -> Result<Option<AssignedTask>, Fault> {
+    if !execution.run.start_delay.is_zero() {
+        execution.set.record_transition(&table::DELAYED, ABSENT);
+        let until = execution.run.execution_at;
+        pending.state = ActivityState::Backoff { until };
+        activity::store_with_due_times(execution, pending);
+        return Ok(None);
+    }
+    execution
+        .set
+        .record_transition(&table::STARTED_ALONE, ABSENT);
+    if !request.request_eager_execution || !may_start_eagerly(execution, &pending)? {
+        activity::schedule_now(execution, pending)?;
+        return Ok(None);
+    }
+    pending.added.started_eagerly = true;
+    activity::timeout::arm_all(execution, &mut pending);
+    // The start of the attempt counts as a separate state transition, as when a poll claims it.
+    execution.count_transition();
+    let task = activity::start_eagerly(execution, pending, &request.identity)?;
+    Ok(Some(task))
+}
+
+fn may_start_eagerly(
+    execution: &ActivityExecution<'_, '_>,
+    pending: &Activity,
+) -> Result<bool, Fault> {
+    let run = &execution.run.run;
+    let queue = pending.queue(run.namespace);
+    // A start does not name the version of its worker, so only an unversioned task is safe there.
+    Ok(execution.set.follows(Rule::NewestApi)
+        && execution.limits()?.eager_activities
+        && routing::activity_version(execution.set, run, None, &queue)?.is_none()
+        && activity::may_start_at_once(execution, pending)?)
 }

@@ -19,7 +19,7 @@ const UPDATE_PROTOCOL: &str = "temporal.api.update.v1";
 enum Answer {
     Acceptance(Box<Acceptance>),
     Rejection(Box<Rejection>),
-    Response(Response),
+    Response(Box<Response>),
 }
 
 pub(super) fn apply(
@@ -84,7 +84,7 @@ fn apply_message(
     } else if kind == Rejection::NAME {
         Answer::Rejection(Box::new(execution.set.decode(bytes).map_err(undecodable)?))
     } else if kind == Response::NAME {
-        Answer::Response(execution.set.decode(bytes).map_err(undecodable)?)
+        Answer::Response(Box::new(execution.set.decode(bytes).map_err(undecodable)?))
     } else {
         let text = format!("Message type *update.{kind} not supported");
         return Err(CommandError::bad(CAUSE, text));
@@ -123,7 +123,7 @@ fn apply_answer(
             execution.reject_update(update_id, *rejection, in_this_task)?;
         }
         Answer::Response(response) => {
-            execution.complete_update(update_id, response, in_this_task)?;
+            execution.complete_update(update_id, *response, in_this_task)?;
         }
     }
     completion.answered_updates.insert(update_id.to_owned());

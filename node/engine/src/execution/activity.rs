@@ -5,7 +5,7 @@ pub(crate) mod table {
         SCHEDULED: "-" => "queued", "SCHEDULE_ACTIVITY_TASK", "Scheduled";
         RESTORED: "-" => "queued", "a reset to a point where it was pending", "";
         STARTED: "queued" => "started", "a claim", "";
-        STARTED_EAGERLY: "queued" => "started", "the completion that scheduled it asks for it", "";
+        STARTED_EAGERLY: "queued" => "started", "the call that scheduled it asks for it", "";
         PUT_BACK: "started" => "queued", "its poller had left; same attempt", "";
         HEARTBEAT: "started" => "started", "a heartbeat", "";
         CANCEL_REQUESTED: "started" => "started", "REQUEST_CANCEL_ACTIVITY_TASK", "CancelRequested";
@@ -40,7 +40,9 @@ mod target;
 pub(crate) mod timeout;
 
 pub(crate) use ending::{cancel, complete, cut_failure, fail, server_failure, withdraw};
-pub(crate) use queueing::{claim_for_version, dispatch, route_again, route_all_again};
+pub(crate) use queueing::{
+    claim_for_version, dispatch, may_start_at_once, queue_again, route_again, route_all_again,
+};
 pub(crate) use target::{FoundActivity, find};
 
 use super::Execution;
@@ -48,6 +50,7 @@ use crate::effect::{AssignedActivityTask, AssignedTask};
 use crate::id::{ExecutionKind, PollId, QueueKey, Reservation, TaskKind, WorkerVersion};
 use crate::mutation::TaskToken;
 use crate::owner::Owner;
+use crate::places::attempts;
 use crate::proto::Proto;
 use crate::reply::Fault;
 use crate::rules::Rule;
@@ -186,13 +189,13 @@ pub(crate) fn store_undispatched(execution: &mut Execution<'_, '_>, activity: Bo
     put(execution, activity);
 }
 
-/// Starts an activity that was just scheduled, for the worker whose completion scheduled it.
-pub(crate) fn start_eagerly(
-    execution: &mut Execution<'_, '_>,
+/// Starts an activity that was just scheduled, for the worker whose call scheduled it.
+pub(crate) fn start_eagerly<'tables>(
+    owner: &mut impl Owner<'tables>,
     activity: Box<Activity>,
     identity: &str,
-) -> AssignedTask {
-    let drawn = execution.set.draw();
+) -> Result<AssignedTask, Fault> {
+    let drawn = owner.set_mut().draw();
     let (mut boot, mut sequence) = ([0; 8], [0; 8]);
     boot.copy_from_slice(&drawn[..8]);
     sequence.copy_from_slice(&drawn[8..]);
@@ -206,10 +209,10 @@ pub(crate) fn start_eagerly(
         poll,
         version: WorkerVersion::default(),
     };
-    execution
-        .set
+    owner
+        .set_mut()
         .record_transition(&table::STARTED_EAGERLY, activity.state.name());
-    AssignedTask::Activity(start(execution, activity, starter))
+    start(owner, activity, starter).map(AssignedTask::Activity)
 }
 
 /// Returns the activity of a queue entry, if the activity still waits under this entry.
@@ -236,7 +239,7 @@ pub(crate) fn claim<'tables>(
     owner: &mut impl Owner<'tables>,
     activity: Box<Activity>,
     starter: Starter,
-) -> AssignedActivityTask {
+) -> Result<AssignedActivityTask, Fault> {
     owner
         .set_mut()
         .record_transition(&table::STARTED, activity.state.name());
@@ -247,7 +250,7 @@ fn start<'tables>(
     owner: &mut impl Owner<'tables>,
     mut activity: Box<Activity>,
     starter: Starter,
-) -> AssignedActivityTask {
+) -> Result<AssignedActivityTask, Fault> {
     assert!(
         matches!(activity.state, ActivityState::Queued { .. }),
         "only what waits is started"
@@ -266,21 +269,22 @@ fn start<'tables>(
     activity.added.last_version = owner.set().poller_version(&starter.version);
     activity.started_version = starter.version;
     timeout::arm_worker_timeouts(owner, &mut activity);
+    attempts::take(owner, &mut activity)?;
     let task = build_assigned_task(owner, &activity);
     put(owner, activity);
-    task
+    Ok(task)
 }
 
 /// Returns an activity that was started eagerly and still runs, to repeat a reply.
-pub(crate) fn rebuild_assigned_task(
-    execution: &Execution<'_, '_>,
+pub(crate) fn rebuild_assigned_task<'tables>(
+    owner: &impl Owner<'tables>,
     scheduled_event_id: i64,
 ) -> Result<Option<AssignedTask>, Fault> {
-    let activity = load(execution, scheduled_event_id)?;
+    let activity = load(owner, scheduled_event_id)?;
     let eager = activity.filter(|activity| {
         activity.claim == 1 && matches!(activity.state, ActivityState::Started { .. })
     });
-    Ok(eager.map(|activity| AssignedTask::Activity(build_assigned_task(execution, &activity))))
+    Ok(eager.map(|activity| AssignedTask::Activity(build_assigned_task(owner, &activity))))
 }
 
 fn build_assigned_task<'tables>(
@@ -317,6 +321,9 @@ pub(crate) fn put_back<'tables>(
     mut activity: Box<Activity>,
 ) -> Result<(), Fault> {
     timeout::disarm_worker_timeouts(owner, &mut activity);
+    attempts::end(owner, &mut activity);
+    // A poll may get the next attempt in this mutation.
+    attempts::free_ended(owner.set_mut())?;
     clear_start(&mut activity);
     // No worker has to learn of a reset any more.
     if finish_reset(owner, &mut activity) {

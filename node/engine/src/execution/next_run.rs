@@ -11,7 +11,7 @@ use crate::retry;
 use crate::routing::inheritance::{Heir, inherit};
 use crate::rules::Rule;
 use crate::tables::large_part::LAST_RESULT;
-use crate::tables::{Record, WriteSet, keys};
+use crate::tables::{Place, Record, WriteSet, keys};
 use crate::time::{Span, Timestamp};
 use steadfast_proto::temporal::common::v1::Payloads;
 use steadfast_proto::temporal::enums::v1::{ContinueAsNewInitiator, RetryState};
@@ -26,6 +26,8 @@ pub struct NextRun {
     opening: Opening,
     /// The identity that has cancelled the whole chain.
     canceled_by: Option<String>,
+    /// The place that the run keeps.
+    place: Option<Place>,
 }
 
 impl NextRun {
@@ -35,8 +37,10 @@ impl NextRun {
     }
 
     /// Opens the run, with its first workflow task when there is no back-off.
-    pub fn open(self, set: &mut WriteSet<'_>) -> Result<(), Fault> {
+    pub fn open(mut self, set: &mut WriteSet<'_>) -> Result<(), Fault> {
+        crate::retention::expire_carried_points(set, &mut self.opening)?;
         let mut execution = Execution::open(set, self.opening)?;
+        execution.keep_place(self.place.as_ref())?;
         if let Some(identity) = self.canceled_by {
             // The back-off stays, so that a workflow which ignores the request does not spin.
             execution.run.cancel_requested = true;
@@ -204,6 +208,9 @@ impl Execution<'_, '_> {
         continuation: Continuation,
     ) -> Result<NextRun, Fault> {
         let (number, run_id) = new_run_id(self.set);
+        // A cron run asks for a place when its time comes.
+        let keeps_place = continuation.initiator == ContinueAsNewInitiator::Retry
+            || started.cron_schedule.is_empty();
         debug_assert_eq!(run_number(&run_id), Some(number));
         started
             .continued_execution_run_id
@@ -231,6 +238,9 @@ impl Execution<'_, '_> {
             child::set_parent_fields(self.set, parent, &mut started)?;
         }
         started.eager_execution_accepted = false;
+        // The last run of the chain gives the result to the Nexus caller.
+        started.propagated_nexus_serialization_context =
+            self.run.added.nexus_context.as_deref().cloned();
         let run = RunRef {
             number,
             ..self.run.run.clone()
@@ -252,6 +262,7 @@ impl Execution<'_, '_> {
         Ok(NextRun {
             opening,
             canceled_by,
+            place: self.run.taken_place().filter(|_| keeps_place).cloned(),
         })
     }
 

@@ -207,6 +207,10 @@ pub(super) fn new_run(opening: &Opening, now: Timestamp, is_newest: bool) -> Run
             schedule: opening.schedule.clone(),
             versioning_override: started.versioning_override.clone().filter(|_| is_newest),
             versioning: inheritance::inherited(started),
+            nexus_context: started
+                .propagated_nexus_serialization_context
+                .clone()
+                .map(Box::new),
             zero_execution_timeout: is_zero(started.workflow_execution_timeout.as_ref()),
             zero_run_timeout: is_zero(started.workflow_run_timeout.as_ref()),
             ..RunFields::default()

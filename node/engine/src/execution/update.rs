@@ -49,7 +49,7 @@ use crate::proto::Proto;
 use crate::reply::{Fault, Refusal};
 use crate::rules::Rule;
 use crate::tables::{
-    Key, Limits, Record, Run, Update, UpdateState, WorkflowTask, keys, wrong_record,
+    Key, Limits, Record, Run, Update, UpdateFields, UpdateState, WorkflowTask, keys, wrong_record,
 };
 use prost::{Message as _, Name};
 use steadfast_proto::temporal::enums::v1::{ResourceExhaustedCause, ResourceExhaustedScope};
@@ -131,12 +131,20 @@ impl Execution<'_, '_> {
 
     /// Admits an update. The next workflow task that starts carries it. The caller schedules that task.
     pub(crate) fn admit_update(&mut self, update_id: &str, request: Request) {
-        let request_id = request.request_id.clone();
         self.run.updates.request_bytes += bytes_of(&request);
-        self.add_update(update_id, Some(Proto(request)), request_id);
+        let mut update = self.open_update(update_id, &request);
+        update.request = Some(Proto(request));
+        self.put_update(update_id, update);
     }
 
-    fn add_update(&mut self, update_id: &str, request: Option<Proto<Request>>, request_id: String) {
+    /// Admits an update whose request is in an event.
+    fn add_update(&mut self, update_id: &str, request: &Request) {
+        let update = self.open_update(update_id, request);
+        self.put_update(update_id, update);
+    }
+
+    /// Counts and lists an update as open. The caller stores its record.
+    fn open_update(&mut self, update_id: &str, request: &Request) -> Update {
         let counts = &mut self.run.updates;
         counts.admitted += 1;
         counts.open += 1;
@@ -145,13 +153,14 @@ impl Execution<'_, '_> {
             keys::open_update_key(&self.run.run, sequence),
             Record::OpenUpdate(update_id.to_owned()),
         );
-        let update = Update {
+        let nexus_context = request.propagated_nexus_serialization_context.clone();
+        Update {
             sequence,
             state: UpdateState::Admitted,
-            request,
-            request_id,
-        };
-        self.put_update(update_id, update);
+            request: None,
+            request_id: request.request_id.clone(),
+            added: UpdateFields { nexus_context },
+        }
     }
 
     pub(crate) fn put_update(&mut self, update_id: &str, update: Update) {

@@ -107,6 +107,7 @@ pub(super) fn copy_activity(
     let is_canceled = info.run_state() == PendingActivityState::CancelRequested
         || !info.canceled_reason.is_empty();
     attempts.cancel_requested_event_id = is_canceled.into();
+    take_start(&mut attempts, &info);
     if !target.request.from_file {
         take_callbacks(
             set,
@@ -136,7 +137,13 @@ pub(super) fn copy_activity(
     let mut execution = ActivityExecution::unlisted(set, record);
     imported::store(&mut execution, attempts);
     execution.finish()?;
-    Ok(place::record(set, target, &run, life))
+    place::record(set, target, &run, life)
+}
+
+fn take_start(attempts: &mut Activity, info: &ActivityExecutionInfo) {
+    let nexus_context = info.propagated_nexus_serialization_context.clone();
+    attempts.added.nexus_context = nexus_context.map(Box::new);
+    attempts.added.started_eagerly = info.eager_execution_accepted;
 }
 
 fn take_callbacks(
@@ -285,7 +292,7 @@ pub(super) fn copy_operation(
         quarantined: String::new(),
     };
     NexusExecution::unlisted(set, record).finish()?;
-    Ok(place::record(set, target, &run, life))
+    place::record(set, target, &run, life)
 }
 
 fn operation_of(info: &NexusOperationExecutionInfo, life: Life) -> NexusOperation {

@@ -64,6 +64,9 @@ impl NewRun {
         }
         let started = WorkflowExecutionStartedEventAttributes {
             completion_callbacks,
+            propagated_nexus_serialization_context: request
+                .propagated_nexus_serialization_context
+                .clone(),
             workflow_type: request.workflow_type.clone(),
             task_queue: request.task_queue.clone(),
             input: request.input.clone(),

@@ -2,9 +2,11 @@
 
 use super::handler::{Handler, Source};
 use super::id_policy::require_registered;
-use crate::activity_execution::{ActivityExecution, Opening};
-use crate::execution::find_namespace;
+use crate::activity_execution::{ActivityExecution, ONLY_ACTIVITY, Opening};
+use crate::effect::AssignedTask;
+use crate::execution::{activity, find_namespace};
 use crate::id::{QueueKey, TaskKind};
+use crate::owner::Owner;
 use crate::read::activity::{attempts, newest_activity_run};
 use crate::read::namespace;
 use crate::reply::{Fault, Refusal, Reply, Stop};
@@ -30,6 +32,7 @@ impl Handler for StartActivityExecution<'_> {
             let existing = Reply::ActivityStarted {
                 run_id: run.run_id.clone(),
                 started: false,
+                eager_task: repeated_task(set, &run, request)?.map(Box::new),
             };
             if hash_of(request).is_in(&attempts(&*set, &run)?.added.calls) {
                 return Ok(existing);
@@ -39,19 +42,46 @@ impl Handler for StartActivityExecution<'_> {
                 return Ok(existing);
             }
         }
-        let run_id = opening.open(set)?;
-        let started = true;
-        Ok(Reply::ActivityStarted { run_id, started })
+        let (run_id, eager_task) = opening.open(set)?;
+        Ok(Reply::ActivityStarted {
+            run_id,
+            started: true,
+            eager_task: eager_task.map(Box::new),
+        })
     }
 
     fn queues(&self, tables: &dyn Tables) -> Result<Vec<QueueKey>, Fault> {
         let Self(request) = *self;
+        if request.request_eager_execution {
+            // The caller gets the task, so no poll is needed.
+            return Ok(Vec::new());
+        }
         let namespace = namespace::by_name(tables, &request.namespace)?;
         let queue = request.task_queue.as_ref().zip(namespace);
         let queue = queue.map(|(queue, namespace)| {
             QueueKey::new(namespace.number, TaskKind::Activity, &queue.name)
         });
         Ok(queue.into_iter().collect())
+    }
+}
+
+/// Returns the task of an eager start again, because the first answer may be lost. Later attempts
+/// belong to other workers.
+fn repeated_task(
+    set: &mut WriteSet<'_>,
+    run: &ActivityRun,
+    request: &StartActivityExecutionRequest,
+) -> Result<Option<AssignedTask>, Fault> {
+    let is_repeated = !request.request_id.is_empty() && run.start_request_id == request.request_id;
+    if !(is_repeated
+        && request.request_eager_execution
+        && attempts(&*set, run)?.added.started_eagerly)
+    {
+        return Ok(None);
+    }
+    match ActivityExecution::load(set, &run.run)?.filter(Owner::is_active) {
+        Some(execution) => activity::rebuild_assigned_task(&execution, ONLY_ACTIVITY),
+        None => Ok(None),
     }
 }
 

@@ -52,7 +52,8 @@ pub(super) fn update_reply(
     Ok(Reply::Updating {
         run: execution.run.run.clone(),
         run_id: execution.run.run_id.clone(),
-        sequence: known.map_or(0, |update| update.sequence),
+        sequence: known.as_ref().map_or(0, |update| update.sequence),
+        nexus_context: known.and_then(|update| update.added.nexus_context.map(Box::new)),
     })
 }
 
@@ -87,6 +88,7 @@ pub(super) fn admit(
     request: &UpdateWorkflowExecutionRequest,
 ) -> Result<Admission, Stop> {
     execution.check_not_paused("Workflow is paused. Cannot update the workflow.")?;
+    execution.check_has_place()?;
     let update = request.request.clone().unwrap_or_default();
     let update_id = update_id(&update).to_owned();
     if execution.update(&update_id)?.is_some() {

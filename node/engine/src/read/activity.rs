@@ -47,17 +47,20 @@ pub fn activity_run(tables: &dyn Tables, run: &RunRef) -> Result<Option<StoredAc
     }
 }
 
-/// The newest run of an activity id.
+/// The newest run of an activity id, unless a still newer one has expired.
 pub fn newest_activity_run(
     tables: &dyn Tables,
     namespace: NamespaceNumber,
     activity_id: &str,
 ) -> Result<Option<StoredActivityRun>, Fault> {
     let mut runs = target::runs(tables, ExecutionKind::Activity, namespace, activity_id);
-    match runs.next().transpose()? {
-        Some(run) => activity_run(tables, &run),
-        None => Ok(None),
-    }
+    let Some(run) = runs.next().transpose()? else {
+        return Ok(None);
+    };
+    let found = activity_run(tables, &run)?;
+    let is_replaced = found.as_ref().is_some_and(|it| it.closed_at.is_some())
+        && target::activity(tables, &run, ONLY_ACTIVITY)?.is_some_and(|it| it.added.is_replaced);
+    Ok(found.filter(|_| !is_replaced))
 }
 
 /// Finds the run that a request names by id, or the newest run if `run_id` is empty.
@@ -192,6 +195,8 @@ pub fn execution_info(run: &ActivityRun, activity: &Activity) -> ActivityExecuti
         total_heartbeat_count: activity.added.heartbeat_count,
         start_delay: run.start_delay.to_proto_if_set(),
         execution_time: Some(run.execution_at.to_proto()),
+        propagated_nexus_serialization_context: activity.added.nexus_context.as_deref().cloned(),
+        eager_execution_accepted: activity.added.started_eagerly,
         ..ActivityExecutionInfo::default()
     }
 }

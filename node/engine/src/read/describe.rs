@@ -43,7 +43,6 @@ const DETAILS_BYTES_MAX: u64 = 8 * 1024 * 1024;
 const DETAILS_LEFT_OUT: &str = "(details left out: the description exceeds the limit of 8 MiB)";
 
 /// Returns the answer to DescribeWorkflowExecution.
-#[expect(deprecated, reason = "clients read the version stamp")]
 pub fn workflow_execution(
     tables: &dyn Tables,
     run: &Run,
@@ -55,7 +54,27 @@ pub fn workflow_execution(
         Some(_) => crate::callback::describe::of_workflow(tables, &run.run)?,
         None => Vec::new(),
     };
-    let mut info = execution_info(tables, run)?;
+    let mut info = info_without_memo(run, parent_namespace_id);
+    info.memo = memo(tables, run)?;
+    Ok(wire::DescribeWorkflowExecutionResponse {
+        execution_config: Some(execution_config(tables, run)?),
+        workflow_execution_info: Some(info),
+        pending_activities,
+        pending_children,
+        callbacks,
+        pending_nexus_operations: crate::nexus::describe::pending_operations(tables, run)?,
+        pending_workflow_task: pending_workflow_task(run),
+        workflow_extended_info: Some(extended_info(run, request_id_infos(tables, run)?)),
+    })
+}
+
+/// Returns all that a description says about the run itself, but its memo.
+#[expect(deprecated, reason = "clients read the version stamp")]
+pub(crate) fn info_without_memo(
+    run: &Run,
+    parent_namespace_id: String,
+) -> workflow::WorkflowExecutionInfo {
+    let mut info = listed_info(run);
     info.auto_reset_points = Some(crate::execution::reset_points(run));
     info.priority = run.priority.as_ref().map(|priority| priority.0.clone());
     crate::routing::describe::fill(run, &mut info);
@@ -71,16 +90,7 @@ pub fn workflow_execution(
         .close
         .as_ref()
         .map(|close| close.at.since(run.times.execution_at).to_proto());
-    Ok(wire::DescribeWorkflowExecutionResponse {
-        execution_config: Some(execution_config(tables, run)?),
-        workflow_execution_info: Some(info),
-        pending_activities,
-        pending_children,
-        callbacks,
-        pending_nexus_operations: crate::nexus::describe::pending_operations(tables, run)?,
-        pending_workflow_task: pending_workflow_task(run),
-        workflow_extended_info: Some(extended_info(run, request_id_infos(tables, run)?)),
-    })
+    info
 }
 
 fn pending_activities(
@@ -142,6 +152,17 @@ pub fn execution_info(
     tables: &dyn Tables,
     run: &Run,
 ) -> Result<workflow::WorkflowExecutionInfo, Fault> {
+    let mut info = listed_info(run);
+    info.memo = memo(tables, run)?;
+    Ok(info)
+}
+
+fn memo(tables: &dyn Tables, run: &Run) -> Result<Option<common::Memo>, Fault> {
+    // Clients read the maps of memo and search attributes without checking whether they are present.
+    Ok(Some(MEMO.read(tables, &run.run, run)?.unwrap_or_default()))
+}
+
+fn listed_info(run: &Run) -> workflow::WorkflowExecutionInfo {
     let execution = execution(&run.run.id, &run.run_id);
     let root = run.parent.as_ref().map_or_else(
         || execution.clone(),
@@ -153,7 +174,7 @@ pub fn execution_info(
         .map(|(name, value)| (name.clone(), value.0.clone()))
         .collect();
     quarantine::describe(&run.quarantined, &mut indexed_fields);
-    Ok(workflow::WorkflowExecutionInfo {
+    workflow::WorkflowExecutionInfo {
         execution: Some(execution),
         r#type: Some(common::WorkflowType {
             name: run.workflow_type.clone(),
@@ -166,13 +187,11 @@ pub fn execution_info(
             .as_ref()
             .map(|parent| self::execution(&parent.run.id, &parent.run_id)),
         execution_time: Some(run.times.execution_at.to_proto()),
-        // Clients read these maps without checking whether they are present.
-        memo: Some(MEMO.read(tables, &run.run, run)?.unwrap_or_default()),
         search_attributes: Some(common::SearchAttributes { indexed_fields }),
         task_queue: run.task_queue.clone(),
         root_execution: Some(root),
         ..Default::default()
-    })
+    }
 }
 
 /// Returns the version of the worker that last completed a workflow task, if the worker named one.
@@ -282,6 +301,7 @@ fn extended_info(
             reason: pause.reason.clone(),
         }),
         request_id_infos,
+        propagated_nexus_serialization_context: run.added.nexus_context.as_deref().cloned(),
         ..Default::default()
     }
 }

@@ -4,6 +4,7 @@ use crate::event::Attributes;
 use crate::execution::closed_update_failure;
 use crate::reply::Fault;
 use crate::tables::{Record, Run, Tables, UpdateState, keys, wrong_record};
+use steadfast_proto::temporal::nexus::v1::PropagatedSerializationContext;
 use steadfast_proto::temporal::update::v1::Outcome;
 use steadfast_proto::temporal::update::v1::outcome::Value;
 
@@ -25,6 +26,8 @@ pub struct FoundUpdate {
     pub sequence: u64,
     /// Request id of the call that admitted it.
     pub request_id: String,
+    /// The Nexus operation whose handler sent it.
+    pub nexus_context: Option<PropagatedSerializationContext>,
 }
 
 /// Finds an update by its id; `None` if the run has no record of it.
@@ -50,6 +53,7 @@ pub fn find(tables: &dyn Tables, run: &Run, update_id: &str) -> Result<Option<Fo
         stage,
         sequence: update.sequence,
         request_id: update.request_id.clone(),
+        nexus_context: update.added.nexus_context.clone(),
     }))
 }
 

@@ -10,6 +10,7 @@ use steadfast_proto::temporal::activity::v1::ActivityOptions;
 use steadfast_proto::temporal::common::v1 as common;
 use steadfast_proto::temporal::failure::v1::Failure;
 use steadfast_proto::temporal::history::v1::ActivityTaskScheduledEventAttributes;
+use steadfast_proto::temporal::nexus::v1::PropagatedSerializationContext;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub enum ActivityState {
@@ -121,6 +122,9 @@ pub struct ActivityFields {
     /// The next attempt starts without heartbeat details.
     #[prost(bool, tag = "4")]
     pub drops_heartbeat: bool,
+    /// The running attempt counts for the limit of its task queue.
+    #[prost(bool, tag = "70")]
+    pub holds_place: bool,
     /// When the last attempt of a standalone activity started, in nanoseconds since 1970.
     #[prost(int64, tag = "5")]
     pub last_started_at: i64,
@@ -145,9 +149,21 @@ pub struct ActivityFields {
     /// The version of the last poller that started an attempt.
     #[prost(message, optional, tag = "26")]
     pub last_version: Option<VersionId>,
+    /// The Nexus operation whose handler started a standalone activity.
+    #[prost(message, optional, boxed, tag = "45")]
+    pub nexus_context: Option<Box<PropagatedSerializationContext>>,
+    /// The caller that started a standalone activity got the first attempt.
+    #[prost(bool, tag = "46")]
+    pub started_eagerly: bool,
     /// See [`large_part`](super::large_part).
     #[prost(btree_map = "uint32, uint64", tag = "60")]
     pub parts_apart: super::large_part::PartSizes,
+    /// The retention that a rule gave at the close, in nanoseconds; 0 for that of the namespace.
+    #[prost(int64, tag = "75")]
+    pub retention: i64,
+    /// A newer run of the id has expired, so only its run id finds this standalone activity.
+    #[prost(bool, tag = "76")]
+    pub is_replaced: bool,
 }
 
 /// The pause of an activity or a workflow. Tags must never be reused.

@@ -4,6 +4,7 @@ use super::key::{Key, run_family, run_writer};
 use crate::id::RunRef;
 use crate::proto::Proto;
 use serde::{Deserialize, Serialize};
+use steadfast_proto::temporal::nexus::v1::PropagatedSerializationContext;
 use steadfast_proto::temporal::update::v1::Request;
 
 /// A workflow update. Rejected and aborted updates have no record.
@@ -16,6 +17,17 @@ pub struct Update {
     pub request: Option<Proto<Request>>,
     /// Request id of the call that admitted the update; empty if the call had none.
     pub request_id: String,
+    /// Fields that came after the first release.
+    #[serde(skip)]
+    pub added: UpdateFields,
+}
+
+/// Fields of an update that came after the first release. Tags must never be reused.
+#[derive(Clone, PartialEq, prost::Message)]
+pub struct UpdateFields {
+    /// The Nexus operation whose handler sent the update. Callers need it to decode the outcome.
+    #[prost(message, optional, tag = "1")]
+    pub nexus_context: Option<PropagatedSerializationContext>,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]

@@ -54,6 +54,7 @@ pub(super) fn describe(script: &mut Script, args: &Args) {
     };
     let status = WorkflowExecutionStatus::try_from(run.status).unwrap();
     script.say(format!("{status:?}, {} transitions", run.state_transitions));
+    super::workflow::say_nexus_context(script, run.added.nexus_context.as_deref().cloned());
     if let Some(task) = &run.workflow_task {
         let phase = format!("{:?}", task.phase);
         let phase = phase.split(' ').next().unwrap_or_default();

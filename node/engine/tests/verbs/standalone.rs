@@ -1,6 +1,7 @@
 //! Verbs for standalone activities, and for operators' calls for any activity.
 
 use super::event_text::failure_text;
+use super::workflow::{nexus_context, say_nexus_context};
 use super::{Args, Script, payloads_text};
 use steadfast_engine::Reply;
 use steadfast_engine::id::NamespaceNumber;
@@ -16,7 +17,7 @@ use steadfast_proto::temporal::taskqueue::v1::TaskQueue;
 use steadfast_proto::temporal::workflowservice::v1 as wire;
 
 /// `start_activity ID queue= request= reuse= conflict= delay= attempts= first_retry= callback=
-/// [attach]` and time-outs
+/// nexus= [attach] [eager]` and time-outs
 pub(super) fn start(script: &mut Script, args: &Args) {
     let request = wire::StartActivityExecutionRequest {
         namespace: "default".to_owned(),
@@ -47,10 +48,22 @@ pub(super) fn start(script: &mut Script, args: &Args) {
             attach_completion_callbacks: true,
             attach_links: true,
         }),
+        request_eager_execution: args.has("eager"),
+        propagated_nexus_serialization_context: nexus_context(args),
         ..wire::StartActivityExecutionRequest::default()
     };
     match script.apply(Mutation::StartActivityExecution(request.into())) {
-        Some(Reply::ActivityStarted { started, .. }) => script.say(format!("started={started}")),
+        Some(Reply::ActivityStarted {
+            started,
+            eager_task,
+            ..
+        }) => {
+            script.say(format!("started={started}"));
+            if let Some(task) = eager_task {
+                let text = script.save_task(&task, "");
+                script.say(format!("eager: {text}"));
+            }
+        }
         Some(other) => panic!("{other:?}"),
         None => {}
     }
@@ -215,6 +228,9 @@ pub(super) fn describe(script: &mut Script, args: &Args) {
         state => format!(", {state:?}"),
     };
     let mut text = format!("{status}{state}, attempt {}", info.attempt);
+    if info.eager_execution_accepted {
+        text.push_str(", began eagerly");
+    }
     if info.total_heartbeat_count > 0 {
         text.push_str(&format!(", {} heartbeats", info.total_heartbeat_count));
     }
@@ -242,4 +258,5 @@ pub(super) fn describe(script: &mut Script, args: &Args) {
         });
     }
     script.say(text);
+    say_nexus_context(script, info.propagated_nexus_serialization_context);
 }

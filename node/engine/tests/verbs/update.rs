@@ -1,6 +1,6 @@
 //! Verbs for updates: requests of callers, answers of workers, and the stage of an update.
 
-use super::workflow::{execution, start_request};
+use super::workflow::{execution, nexus_context, say_nexus_context, start_request};
 use super::{Args, Script, payloads_text};
 use prost::{Message as _, Name};
 use steadfast_engine::Reply;
@@ -65,6 +65,7 @@ fn request(update_id: &str, args: &Args) -> Request {
             header: None,
         }),
         request_id: args.get_or("call", ""),
+        propagated_nexus_serialization_context: nexus_context(args),
         completion_callbacks: super::callback::given(args),
         ..Default::default()
     }
@@ -80,6 +81,7 @@ pub(super) fn show(script: &mut Script, args: &Args) {
         .find(|run| run.run.id == workflow_id)
         .unwrap();
     let found = find(&script.world.memory, run, &update_id).unwrap();
+    say_nexus_context(script, found.clone().and_then(|found| found.nexus_context));
     script.say(match found.map(|found| found.stage) {
         None => "no trace of it".to_owned(),
         Some(UpdateStage::Admitted) => "admitted".to_owned(),

@@ -5,9 +5,10 @@ use steadfast_engine::Reply;
 use steadfast_engine::mutation::{ExecutionTarget, Mutation};
 use steadfast_engine::proto::Proto;
 use steadfast_proto::temporal::common::v1::{
-    Priority, RetryPolicy, SearchAttributes, WorkflowExecution, WorkflowType,
+     RetryPolicy, SearchAttributes, WorkflowExecution, WorkflowType,
 };
 use steadfast_proto::temporal::history::v1::WorkflowExecutionPausedEventAttributes;
+use steadfast_proto::temporal::nexus::v1::PropagatedSerializationContext;
 use steadfast_proto::temporal::taskqueue::v1::TaskQueue;
 use steadfast_proto::temporal::workflow::v1::OnConflictOptions;
 use steadfast_proto::temporal::workflowservice::v1 as wire;
@@ -29,6 +30,24 @@ pub(super) fn start(script: &mut Script, args: &Args) {
     say_started(script, reply);
 }
 
+/// `nexus=` names the operation of a serialization context.
+pub(super) fn nexus_context(args: &Args) -> Option<PropagatedSerializationContext> {
+    args.get("nexus")
+        .map(|operation| PropagatedSerializationContext {
+            operation,
+            ..Default::default()
+        })
+}
+
+pub(super) fn say_nexus_context(
+    script: &mut Script,
+    context: Option<PropagatedSerializationContext>,
+) {
+    if let Some(context) = context {
+        script.say(format!("for the Nexus operation {}", context.operation));
+    }
+}
+
 pub(super) fn start_request(script: &Script, args: &Args) -> wire::StartWorkflowExecutionRequest {
     wire::StartWorkflowExecutionRequest {
         namespace: args.get_or("namespace", "default"),
@@ -47,6 +66,7 @@ pub(super) fn start_request(script: &Script, args: &Args) -> wire::StartWorkflow
         workflow_start_delay: args.span("delay"),
         retry_policy: retry_policy(args),
         request_eager_execution: args.has("eager"),
+        propagated_nexus_serialization_context: nexus_context(args),
         completion_callbacks: super::callback::given(args),
         on_conflict_options: (args.has("attach") || args.has("attach_links")).then(|| {
             OnConflictOptions {
@@ -55,10 +75,7 @@ pub(super) fn start_request(script: &Script, args: &Args) -> wire::StartWorkflow
                 attach_links: args.has("attach_links"),
             }
         }),
-        priority: args.get("priority").map(|key| Priority {
-            priority_key: key.parse().unwrap(),
-            ..Default::default()
-        }),
+        priority: super::places::priority(args),
         search_attributes: search_attributes(args),
         ..Default::default()
     }
@@ -250,12 +267,12 @@ pub(super) fn unpause(script: &mut Script, args: &Args) {
     script.apply(Mutation::UnpauseWorkflowExecution { target, event });
 }
 
-/// `delete [ID]`: deletes all slices.
+/// `delete [ID] nth=`: deletes all slices.
 pub(super) fn delete(script: &mut Script, args: &Args) {
     let target = ExecutionTarget {
         namespace: args.get_or("namespace", "default"),
         workflow_id: args.name_or("wf"),
-        run_id: args.get_or("run", ""),
+        run_id: args.get_or("run", &nth_run_id(script, args, "nth")),
     };
     let runs = script.world.runs();
     let run = runs

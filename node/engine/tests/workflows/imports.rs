@@ -45,7 +45,7 @@ impl World {
         self
     }
 
-    fn copy_of(source: &World) -> Self {
+    pub(super) fn copy_of(source: &World) -> Self {
         let mut target = World::new();
         target.now = source.now;
         for step in export::steps(&source.memory, source.now) {

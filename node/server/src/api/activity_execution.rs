@@ -3,10 +3,11 @@
 use super::call::Call;
 use super::status::{convert_fault, convert_refusal, convert_unavailable, invalid};
 use super::token::{self, ActivityToken};
-use super::{Api, RequiredState, validate};
+use super::{Api, RequiredState, answer, validate};
 use crate::leader::outgoing::show_blocked_callback;
 use crate::shard::{Class, View};
 use steadfast_engine::callback;
+use steadfast_engine::effect::AssignedTask;
 use steadfast_engine::id::RunRef;
 use steadfast_engine::read::activity::{self, StoredActivityRun};
 use steadfast_engine::tables::large_part::{HEADER, HEARTBEAT_DETAILS, INPUT};
@@ -21,6 +22,10 @@ pub(crate) async fn start_activity_execution(
     request: Request<wire::StartActivityExecutionRequest>,
 ) -> Result<wire::StartActivityExecutionResponse, Status> {
     let caller = super::stack::caller_of(&request);
+    let sdk = request
+        .get_ref()
+        .request_eager_execution
+        .then(|| sdk_of(&request));
     let mut request = request.into_inner();
     api.namespace(&request.namespace, RequiredState::Registered)
         .await?;
@@ -32,7 +37,18 @@ pub(crate) async fn start_activity_execution(
     let (namespace, activity_id) = (request.namespace.clone(), request.activity_id.clone());
     let mutation = Mutation::StartActivityExecution(request.into());
     match api.propose(Class::Fills, mutation).await? {
-        Reply::ActivityStarted { run_id, started } => {
+        Reply::ActivityStarted {
+            run_id,
+            started,
+            eager_task,
+        } => {
+            let eager_activity_task = match eager_task.as_deref().zip(sdk) {
+                Some((AssignedTask::Activity(task), [name, version])) => {
+                    api.attempt_sdks.note(&task.token, &name, &version);
+                    answer::activity_task(&api.shard.view(), task, false)?
+                }
+                Some((AssignedTask::Workflow(_), _)) | None => None,
+            };
             let started_activity = link::Activity {
                 namespace,
                 activity_id,
@@ -44,11 +60,22 @@ pub(crate) async fn start_activity_execution(
                 link: Some(Link {
                     variant: Some(link::Variant::Activity(started_activity)),
                 }),
-                eager_activity_task: None,
+                eager_activity_task,
             })
         }
         other => Err(Api::unexpected_reply(&other)),
     }
+}
+
+/// Returns the name and the version of the caller's SDK.
+fn sdk_of<T>(request: &Request<T>) -> [String; 2] {
+    ["client-name", "client-version"].map(|header| {
+        let value = request
+            .metadata()
+            .get(header)
+            .and_then(|it| it.to_str().ok());
+        value.unwrap_or_default().to_owned()
+    })
 }
 
 /// Returns the run that a call names, and a view of the newest state.
@@ -168,10 +195,11 @@ pub(crate) async fn poll_activity_execution(
     if outcome.is_none() {
         return Ok(wire::PollActivityExecutionResponse::default());
     }
+    let attempts = activity::attempts(&view, &run).map_err(|fault| convert_fault(&fault))?;
     Ok(wire::PollActivityExecutionResponse {
         run_id: run.run_id.clone(),
         outcome,
-        propagated_nexus_serialization_context: None,
+        propagated_nexus_serialization_context: attempts.added.nexus_context.as_deref().cloned(),
     })
 }
 

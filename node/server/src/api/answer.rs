@@ -231,6 +231,7 @@ pub(crate) fn activity_task(
         heartbeat_timeout: Some(task.heartbeat_timeout.to_proto()),
         retry_policy: scheduled.retry_policy.clone(),
         priority: merged(scheduled.priority.as_ref(), workflow_priority),
+        propagated_nexus_serialization_context: activity.added.nexus_context.as_deref().cloned(),
         ..Default::default()
     }))
 }

@@ -49,23 +49,25 @@ pub(crate) async fn get_workflow_execution_history(
             (find(&view, namespace, &target)?, view)
         }
     };
+    let nexus_context = run.added.nexus_context.as_deref().cloned();
     let reading = Reading {
         api,
         run,
         deadline,
         waits: request.wait_new_event,
     };
-    if wants_close {
-        let mut answer = reading.close_event(view).await?;
-        if is_older {
-            answer.history = older_clients::show_next_run(answer.history);
-        }
-        return Ok(answer);
+    let mut answer = if wants_close {
+        reading.close_event(view).await?
+    } else {
+        let with_tail = !WITHOUT_TAIL.contains(&call.client_name.as_str());
+        let batches = batches(request.maximum_page_size);
+        reading.page(view, token, batches, with_tail).await?
+    };
+    if wants_close && is_older {
+        answer.history = older_clients::show_next_run(answer.history);
     }
-    let with_tail = !WITHOUT_TAIL.contains(&call.client_name.as_str());
-    reading
-        .page(view, token, batches(request.maximum_page_size), with_tail)
-        .await
+    answer.propagated_nexus_serialization_context = nexus_context;
+    Ok(answer)
 }
 
 pub(crate) async fn get_workflow_execution_history_reverse(

@@ -19,6 +19,7 @@ use steadfast_proto::temporal::enums::v1::{
     PendingNexusOperationState as State,
 };
 use steadfast_proto::temporal::nexus::v1::NexusOperationExecutionInfo;
+use steadfast_proto::temporal::nexus::v1::PropagatedSerializationContext;
 use steadfast_proto::temporal::workflowservice::v1 as wire;
 use tokio::time::Instant;
 use tonic::{Request, Status};
@@ -174,7 +175,11 @@ pub(crate) async fn poll_nexus_operation_execution(
             .map_or(Stage::Started, |_| Stage::Closed)
             .into(),
         operation_token: read::operation(&view, &run).map_err(to_status)?.token,
-        propagated_nexus_serialization_context: None,
+        propagated_nexus_serialization_context: Some(PropagatedSerializationContext {
+            endpoint: run.operation.endpoint.clone(),
+            service: run.operation.service.clone(),
+            operation: run.operation.operation.clone(),
+        }),
         outcome: run.outcome.clone().map(|outcome| match outcome {
             NexusOutcome::Result(result) => Outcome::Result(result.0),
             NexusOutcome::Failure(failure) => Outcome::Failure(failure.0),

@@ -174,6 +174,7 @@ macro_rules! rpcs {
                 request: Request<$wire::$request>,
             ) -> Result<Response<$wire::$response>, Status> {
                 $(self.require_rule(Rule::$rule)?;)?
+                super::unbuilt::refuse(request.get_ref())?;
                 rpcs!(@call self, request, $request, $finish, $first $(:: $handler)? $(! ($($arguments)*))?)
             })*
         }

@@ -133,6 +133,7 @@ pub(super) fn convert_wait_outcome(waited: WaitOutcome) -> Result<FoundUpdate, S
                 stage: UpdateStage::Completed(Box::new(Outcome { value })),
                 sequence: 0,
                 request_id: String::new(),
+                nexus_context: None,
             })
         }
         WaitOutcome::Ended(UpdateEnd::WorkflowCompleted) => Err(not_found(ABORTED_BY_CLOSING)),
@@ -150,7 +151,13 @@ pub(super) fn response(
     reply: &Reply,
     found: FoundUpdate,
 ) -> Result<wire::UpdateWorkflowExecutionResponse, Status> {
-    let Reply::Updating { run, run_id, .. } = reply else {
+    let Reply::Updating {
+        run,
+        run_id,
+        nexus_context,
+        ..
+    } = reply
+    else {
         return Err(Api::unexpected_reply(reply));
     };
     let (stage, outcome) = stage_and_outcome(found.stage);
@@ -160,7 +167,7 @@ pub(super) fn response(
         outcome,
         stage,
         link: Some(link),
-        propagated_nexus_serialization_context: None,
+        propagated_nexus_serialization_context: nexus_context.as_deref().cloned(),
     })
 }
 
@@ -259,6 +266,6 @@ pub(crate) async fn poll_workflow_execution_update(
         outcome,
         stage,
         update_ref: Some(self::update_ref(&run, &run_id, &update_id)),
-        propagated_nexus_serialization_context: None,
+        propagated_nexus_serialization_context: found.nexus_context,
     })
 }

@@ -27,6 +27,7 @@ use steadfast_engine::tables::Limits;
 use steadfast_proto::temporal::common::v1 as common;
 use steadfast_proto::temporal::deployment::v1::WorkerDeploymentOptions;
 use steadfast_proto::temporal::enums::v1::WorkerVersioningMode;
+use steadfast_proto::temporal::nexus::v1::PropagatedSerializationContext;
 use steadfast_proto::temporal::taskqueue::v1::TaskQueue;
 use steadfast_proto::temporal::workflowservice::v1 as wire;
 use tonic::Status;
@@ -35,6 +36,9 @@ use tonic::Status;
 const RESERVED_QUEUES: &str = "/_sys/";
 /// Limit of an id in a key, in bytes. No execution has a longer id.
 const ID_BYTES_EVER: usize = 60_000;
+/// Limits the three names of a serialization context, which each change of a run writes again. With
+/// the default limits of Nexus, they have 2,200 bytes at most.
+const NEXUS_CONTEXT_BYTES_MAX: usize = 8 * 1024;
 
 /// Returns the run that a request names.
 pub(crate) fn execution(
@@ -71,6 +75,16 @@ pub(crate) fn id_length(text: &str, what: &str, limits: &Limits) -> Result<(), S
     } else {
         Err(invalid(format!("{what} length exceeds limit.")))
     }
+}
+
+/// Checks the serialization context that a Nexus handler passes on.
+fn nexus_context(context: Option<&PropagatedSerializationContext>) -> Result<(), Status> {
+    if context.map_or(0, Message::encoded_len) <= NEXUS_CONTEXT_BYTES_MAX {
+        return Ok(());
+    }
+    Err(invalid(format!(
+        "propagated_nexus_serialization_context exceeds the limit of {NEXUS_CONTEXT_BYTES_MAX} bytes"
+    )))
 }
 
 /// Checks a time-out or delay. It may be absent, but not negative or malformed.

@@ -107,7 +107,7 @@ pub(super) fn disarm_all<'tables>(owner: &mut impl Owner<'tables>, activity: &mu
 }
 
 /// Adds all due items that an activity needs in its state. None of them is in the index yet.
-pub(super) fn arm_all<'tables>(owner: &mut impl Owner<'tables>, activity: &mut Activity) {
+pub(crate) fn arm_all<'tables>(owner: &mut impl Owner<'tables>, activity: &mut Activity) {
     activity.heartbeat_due_at = heartbeat_expiry(activity).unwrap_or_default();
     for (at, kind) in expected_due_items(activity) {
         owner.add_due(at, kind);

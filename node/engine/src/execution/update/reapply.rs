@@ -58,9 +58,9 @@ impl Execution<'_, '_> {
         admitted: WorkflowExecutionUpdateAdmittedEventAttributes,
     ) -> Result<(), Fault> {
         let request = admitted.request.unwrap_or_default();
-        let update_id = request.meta.unwrap_or_default().update_id;
+        let update_id = request.meta.clone().unwrap_or_default().update_id;
         self.set.record_transition(&table::RESTORED, ABSENT);
-        self.add_update(&update_id, None, request.request_id.clone());
+        self.add_update(&update_id, &request);
         self.restore_update_callbacks(
             &update_id,
             &request.request_id,
@@ -85,9 +85,12 @@ impl Execution<'_, '_> {
             match &mut known {
                 // An earlier reset admitted the update, the worker gave no answer, and the caller sent
                 // it again: it is the same update.
-                Some(update) => update.request_id = request.request_id,
+                Some(update) => {
+                    update.request_id = request.request_id;
+                    update.added.nexus_context = request.propagated_nexus_serialization_context;
+                }
                 None => {
-                    self.add_update(&update_id, None, request.request_id);
+                    self.add_update(&update_id, &request);
                     known = self.update(&update_id)?;
                 }
             }
@@ -149,16 +152,16 @@ impl Execution<'_, '_> {
         if self.update(&update_id)?.is_some() {
             return Ok(false);
         }
-        let request_id = request.request_id.clone();
-        self.restore_update_callbacks(&update_id, &request_id, &request.completion_callbacks)?;
+        let (request_id, callbacks) = (&request.request_id, &request.completion_callbacks);
+        self.restore_update_callbacks(&update_id, request_id, callbacks)?;
         let attributes = WorkflowExecutionUpdateAdmittedEventAttributes {
-            request: Some(request),
+            request: Some(request.clone()),
             origin: UpdateAdmittedEventOrigin::Reapply.into(),
         };
         let event = Attributes::WorkflowExecutionUpdateAdmittedEventAttributes(attributes);
         self.add_or_buffer(event)?;
         self.set.record_transition(&table::REAPPLIED, ABSENT);
-        self.add_update(&update_id, None, request_id);
+        self.add_update(&update_id, &request);
         Ok(true)
     }
 }

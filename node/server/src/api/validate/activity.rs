@@ -70,6 +70,7 @@ pub(crate) fn start_activity(
     }
     user_metadata(request.user_metadata.as_ref())?;
     links(&request.links)?;
+    super::nexus_context(request.propagated_nexus_serialization_context.as_ref())?;
     let options = request.on_conflict_options.unwrap_or_default();
     if options.attach_completion_callbacks && !options.attach_request_id {
         return Err(invalid(

@@ -73,6 +73,7 @@ pub(crate) fn start(
     )?;
     blob(request.last_completion_result.as_ref(), limits)?;
     blob(request.continued_failure.as_ref(), limits)?;
+    super::nexus_context(request.propagated_nexus_serialization_context.as_ref())?;
     let attaches_callbacks = request
         .on_conflict_options
         .as_ref()

@@ -41,6 +41,7 @@ pub(crate) fn update(
     }
     id_length(&update.request_id, "RequestId", limits)?;
     links(&update.links)?;
+    super::nexus_context(update.propagated_nexus_serialization_context.as_ref())?;
     if update_id.is_empty() {
         *update_id = made_up_id();
     }

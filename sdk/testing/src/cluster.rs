@@ -3,6 +3,7 @@
 use crate::TestError;
 use crate::at::{At, Due, Hold, Times};
 use crate::calls::Calls;
+use crate::config;
 use crate::driver::{Ask, Driver, Plan};
 use crate::embedded::Embedded;
 use crate::faults::{Faults, Gate};
@@ -18,6 +19,7 @@ use steadfast_engine::Timestamp;
 use steadfast_sdk::worker::WorkerBuilder;
 use steadfast_sdk::{Activity, Client, ClientOptions, RawClient, Worker};
 use steadfast_server::clock::{Clock, VirtualClock};
+use steadfast_server::notification::Secrets;
 use tokio::sync::{mpsc, oneshot};
 use tokio::task::AbortHandle;
 use uuid::Uuid;
@@ -146,6 +148,38 @@ impl TestCluster {
         self.client = Client::new(self.client.raw().clone(), counted);
         self.client_options = options;
         self
+    }
+
+    /// Sets a key of the dynamic configuration to a value in JSON, as `steadfast cluster config set` does.
+    /// The value is in force when the call returns.
+    ///
+    /// # Errors
+    /// [`TestError::Config`] with the name of an invalid field, or [`TestError::NoLeader`].
+    pub async fn set_config(&self, key: &str, json: &str) -> Result<(), TestError> {
+        let _hold = self.hold();
+        let leader = match &self.nodes {
+            Nodes::Virtual { .. } => 0,
+            Nodes::Local { nodes, .. } => nodes.leader(None).await?,
+        };
+        config::set(&self.addresses[leader], key, json).await
+    }
+
+    /// Gives the nodes the secret that signs notifications: `whsec_` and 24 to 64 bytes in Base64. Call it
+    /// before you set `steadfast.notifications`.
+    ///
+    /// # Errors
+    /// [`TestError::Config`] if the secret has another form.
+    pub fn set_notification_secret(&self, secret: &str) -> Result<(), TestError> {
+        let shards = match &self.nodes {
+            Nodes::Virtual { node, .. } => std::slice::from_ref(&node.shard),
+            Nodes::Local { nodes, .. } => &nodes.shards,
+        };
+        for shard in shards {
+            Secrets::parse(secret)
+                .map_err(TestError::Config)?
+                .give_to(shard);
+        }
+        Ok(())
     }
 
     /// Returns a client of the cluster. A virtual clock moves while the client waits for a result or an

@@ -41,6 +41,9 @@ pub enum TestError {
     /// A mock panicked.
     #[error("{}", .0.join("; "))]
     Mocks(Vec<String>),
+    /// A value of the dynamic configuration or a secret was not set. The text names the invalid field.
+    #[error("the configuration was not set: {0}")]
+    Config(String),
 }
 
 impl From<StartError> for TestError {

@@ -11,6 +11,7 @@
 mod at;
 mod calls;
 mod cluster;
+mod config;
 mod driver;
 mod embedded;
 mod error;

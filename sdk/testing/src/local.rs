@@ -32,7 +32,7 @@ const CLOSED_WITHIN: Duration = Duration::from_secs(5);
 /// Running nodes, which stop when this is dropped.
 #[derive(Debug)]
 pub(crate) struct Local {
-    shards: Vec<Shard>,
+    pub(crate) shards: Vec<Shard>,
     pub(crate) addresses: Vec<String>,
     end: CancellationToken,
     ended: mpsc::Receiver<()>,
@@ -75,7 +75,7 @@ impl Local {
     }
 
     /// Waits for a leader other than `except`, and returns its index.
-    async fn leader(&self, except: Option<usize>) -> Result<usize, TestError> {
+    pub(crate) async fn leader(&self, except: Option<usize>) -> Result<usize, TestError> {
         let until = Instant::now() + LEADS_WITHIN;
         loop {
             let mut shards = self.shards.iter().enumerate();

@@ -4,13 +4,13 @@ use futures::{StreamExt, TryStreamExt};
 use std::pin::pin;
 use steadfast_proto::temporal::enums::v1::{PendingActivityState, PendingWorkflowTaskState};
 use steadfast_proto::temporal::history::v1::history_event::Attributes;
-use steadfast_sdk::Client;
 use steadfast_sdk::client::{CallError, WorkflowDescription};
+use steadfast_sdk::{Client, SearchAttribute};
 
 /// Limits the number of running workflows that are checked.
 const RUNS_MAX: usize = 1_000;
 
-/// An activity or a workflow task that has not ended.
+/// An activity or a workflow task that has not ended, or a workflow that waits for a place.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Blocker {
     what: String,
@@ -20,12 +20,17 @@ pub(crate) struct Blocker {
     last: String,
     /// Whether a worker has started the activity or the task.
     runs: bool,
+    /// The rule of whose places the workflow needs one.
+    rule: Option<String>,
 }
 
 impl Blocker {
     /// Returns one line for the test's author. `still` says that the virtual clock stands still.
     pub(crate) fn describe(&self, still: bool) -> String {
         let Blocker { what, last, .. } = self;
+        if let Some(rule) = &self.rule {
+            return format!("{what} waits for a place of the rule `{rule}`");
+        }
         let failed = match self.failures {
             0 => String::new(),
             1 => format!("has failed once: {last}"),
@@ -40,8 +45,9 @@ impl Blocker {
     }
 
     /// Returns the priority for the report: the blocker with the highest one is reported.
-    fn weight(&self, still: bool) -> (bool, i32) {
-        (still && self.runs, self.failures)
+    fn weight(&self, still: bool) -> (bool, i32, bool) {
+        // What blocks the holder of a place also blocks those that wait for it.
+        (still && self.runs, self.failures, self.rule.is_none())
     }
 }
 
@@ -78,8 +84,17 @@ pub(crate) async fn worst(client: &Client, still: bool) -> Result<Option<Blocker
     Ok(Some(blocker))
 }
 
-/// Returns the workflow task and the activities that a workflow waits for.
+/// Returns the workflow task, the activities or the place that a workflow waits for.
 fn pending(of: &WorkflowDescription) -> Vec<Blocker> {
+    if let Some(SearchAttribute::Keyword(rule)) = of.search_attributes().get("SteadfastWaitsFor") {
+        return vec![Blocker {
+            what: format!("workflow `{}`", of.workflow_id()),
+            failures: 0,
+            last: String::new(),
+            runs: false,
+            rule: Some(rule.clone()),
+        }];
+    }
     let details = of.details();
     let task = details.pending_workflow_task.iter().map(|task| Blocker {
         what: format!(
@@ -91,6 +106,7 @@ fn pending(of: &WorkflowDescription) -> Vec<Blocker> {
         // The message is in the history.
         last: String::new(),
         runs: task.state() == PendingWorkflowTaskState::Started,
+        rule: None,
     });
     let activities = details.pending_activities.iter().map(|activity| {
         let name = activity.activity_type.as_ref().map_or("", |of| &of.name);
@@ -100,6 +116,7 @@ fn pending(of: &WorkflowDescription) -> Vec<Blocker> {
             failures: activity.attempt - 1,
             last: last.map_or_else(String::new, |last| last.message.clone()),
             runs: activity.state() == PendingActivityState::Started,
+            rule: None,
         }
     });
     task.chain(activities).collect()

@@ -14,6 +14,8 @@ mod local;
 mod local_activities;
 #[path = "virtual_time/reset.rs"]
 mod reset;
+#[path = "virtual_time/rules.rs"]
+mod rules;
 #[path = "virtual_time/runs.rs"]
 mod runs;
 #[path = "virtual_time/time.rs"]

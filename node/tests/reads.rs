@@ -2,9 +2,14 @@
 
 use crate::parts::options;
 use std::time::Duration;
-use steadfast::node::Node;
+use steadfast::node::{Node, NodeOptions};
+use steadfast_proto::internal::admin::v1::SetConfigRequest;
+use steadfast_proto::internal::admin::v1::admin_service_client::AdminServiceClient;
 use steadfast_proto::temporal::common::v1::{Memo, Payload};
 use steadfast_proto::temporal::enums::v1::{BatchOperationState, HistoryEventFilterType};
+use steadfast_proto::temporal::nexus::v1::endpoint_target;
+use steadfast_proto::temporal::operatorservice::v1 as operator;
+use steadfast_proto::temporal::operatorservice::v1::operator_service_client::OperatorServiceClient;
 use steadfast_proto::temporal::worker::v1::WorkerHeartbeat;
 use steadfast_proto::temporal::workflowservice::v1 as wire;
 use tonic::Code;
@@ -39,7 +44,11 @@ macro_rules! pages {
 
 /// Starts a node with the workflows `0` to `3`.
 async fn start(dir: &std::path::Path, memo: Option<Memo>) -> (Node, Client) {
-    let node = Node::start(options::options(dir)).await.unwrap();
+    start_with(options::options(dir), memo).await
+}
+
+async fn start_with(options: NodeOptions, memo: Option<Memo>) -> (Node, Client) {
+    let node = Node::start(options).await.unwrap();
     let address = format!("http://{}", node.addresses().grpc);
     let mut client = Client::connect(address).await.unwrap();
     for id in 0..4 {
@@ -111,7 +120,15 @@ async fn each_page_fits_what_a_client_receives() {
         pages!(client.list_workflow_executions(list).executions),
         [3, 1]
     );
+    let list = request!(ListWorkflowExecutionsRequest, query: "ORDER BY WorkflowId".into());
+    assert_eq!(
+        pages!(client.list_workflow_executions(list).executions),
+        [3, 1]
+    );
     let list = request!(ListSchedulesRequest);
+    assert_eq!(pages!(client.list_schedules(list).schedules), [3, 1]);
+    let list =
+        request!(ListSchedulesRequest, query: "ScheduleId LIKE '_' ORDER BY ScheduleId".into());
     assert_eq!(pages!(client.list_schedules(list).schedules), [3, 1]);
     let list = request!(ListWorkersRequest);
     assert_eq!(pages!(client.list_workers(list).workers), [41, 3]);
@@ -149,6 +166,135 @@ async fn the_longest_query_finds_all_its_workflows_and_a_longer_one_is_refused()
         .unwrap();
     wait_for_job(&mut client, "job", BatchOperationState::Completed, 3).await;
     drop(client);
+    node.stop().await;
+}
+
+/// Returns the ids on all pages of a list, with `|` between the pages.
+async fn listed(client: &mut Client, query: &str) -> Result<String, tonic::Status> {
+    let mut list = request!(ListWorkflowExecutionsRequest, query: query.into(), page_size: 2);
+    let mut pages: Vec<String> = Vec::new();
+    while pages.is_empty() || !list.next_page_token.is_empty() {
+        let page = client.list_workflow_executions(list.clone()).await?;
+        let page = page.into_inner();
+        let runs = page.executions.into_iter().filter_map(|it| it.execution);
+        pages.push(runs.map(|run| run.workflow_id).collect());
+        list.next_page_token = page.next_page_token;
+    }
+    Ok(pages.join("|"))
+}
+
+async fn set(node: &Node, key: &str, value: &str) -> Result<(), tonic::Status> {
+    let address = format!("http://{}", node.addresses().grpc);
+    let mut admin = AdminServiceClient::connect(address).await.unwrap();
+    let (key, value) = (key.to_owned(), Some(value.to_owned()));
+    let request = SetConfigRequest { key, value };
+    admin.set_config(request).await.map(drop)
+}
+
+#[track_caller]
+fn assert_refused<T: std::fmt::Debug>(answer: Result<T, tonic::Status>, text: &str) {
+    let status = answer.unwrap_err();
+    assert_eq!(status.code(), Code::InvalidArgument, "{status}");
+    assert!(status.message().contains(text), "{status}");
+}
+
+#[tokio::test]
+async fn lists_sort_as_far_as_the_configuration_allows() {
+    const ROWS: &str = "steadfast.sortRowsMax";
+    const DISABLED: &str = "system.visibilityDisableOrderByClause";
+    let dir = tempfile::tempdir().unwrap();
+    let (node, mut client) = start(dir.path(), None).await;
+    let client = &mut client;
+    let (by_id, like) = ("ORDER BY WorkflowId DESC", "WorkflowId NOT LIKE '%2'");
+    set(&node, ROWS, "4").await.unwrap();
+    assert_eq!(listed(client, by_id).await.unwrap(), "32|10");
+    set(&node, ROWS, "3").await.unwrap();
+    assert_refused(listed(client, by_id).await, "narrow the filter");
+    let narrowed = format!("{like} {by_id}");
+    assert_eq!(listed(client, &narrowed).await.unwrap(), "31|0");
+    assert_eq!(listed(client, "ORDER BY StartTime").await.unwrap(), "01|23");
+    assert_refused(set(&node, ROWS, "-1").await, ROWS);
+    assert_refused(set(&node, DISABLED, "1").await, DISABLED);
+
+    let mut list = request!(ListWorkflowExecutionsRequest, page_size: 1);
+    let unsorted = client.list_workflow_executions(list.clone()).await.unwrap();
+    (list.query, list.next_page_token) = (narrowed.clone(), unsorted.into_inner().next_page_token);
+    assert_refused(client.list_workflow_executions(list).await, "NextPageToken");
+    let (namespace, query) = ("default".to_owned(), by_id.to_owned());
+    let count = wire::CountWorkflowExecutionsRequest { namespace, query };
+    assert_refused(client.count_workflow_executions(count).await, "ORDER BY");
+    let job = termination("job", &narrowed);
+    assert_refused(client.start_batch_operation(job).await, "ORDER BY");
+
+    let job = termination("job", like);
+    client.start_batch_operation(job).await.unwrap();
+    wait_for_job(client, "job", BatchOperationState::Completed, 3).await;
+    let open = listed(client, "ExecutionStatus = 'Running'").await;
+    assert_eq!(open.unwrap(), "2");
+
+    set(&node, DISABLED, "true").await.unwrap();
+    assert_refused(listed(client, by_id).await, "not supported: 'ORDER BY'");
+    assert_refused(listed(client, like).await, "invalid operator 'not like'");
+    node.stop().await;
+}
+
+#[tokio::test]
+async fn under_engine_version_3_only_lists_take_the_newer_filters() {
+    let dir = tempfile::tempdir().unwrap();
+    let mut options = options::options(dir.path());
+    options.engine_version = Some(3);
+    let (node, mut client) = start_with(options, None).await;
+    for query in ["WorkflowId LIKE '_'", "SteadfastWaitsFor IS NULL"] {
+        assert_eq!(listed(&mut client, query).await.unwrap(), "32|10");
+        let refused = client.start_batch_operation(termination("job", query));
+        let refused = refused.await.unwrap_err();
+        assert!(refused.message().contains("engine version 4"), "{refused}");
+    }
+    drop(client);
+    node.stop().await;
+}
+
+#[tokio::test]
+async fn activities_and_operations_without_a_workflow_sort_too() {
+    let dir = tempfile::tempdir().unwrap();
+    let (node, mut client) = start(dir.path(), None).await;
+    set(&node, "nexusoperation.enableStandalone", "true")
+        .await
+        .unwrap();
+    let mut create = operator::CreateNexusEndpointRequest::default();
+    let spec = create.spec.get_or_insert_default();
+    spec.name = "endpoint".into();
+    let (namespace, task_queue) = ("default".into(), "q".into());
+    let worker = endpoint_target::Worker {
+        namespace,
+        task_queue,
+    };
+    spec.target.get_or_insert_default().variant = Some(endpoint_target::Variant::Worker(worker));
+    let address = format!("http://{}", node.addresses().grpc);
+    let mut operator = OperatorServiceClient::connect(address).await.unwrap();
+    operator.create_nexus_endpoint(create).await.unwrap();
+    for id in ["a2", "b0", "a3", "a1"] {
+        let mut start = request!(StartActivityExecutionRequest, activity_id: id.into());
+        start.activity_type.get_or_insert_default().name = "T".into();
+        start.task_queue.get_or_insert_default().name = "q".into();
+        start.start_to_close_timeout = "60s".parse().ok();
+        client.start_activity_execution(start).await.unwrap();
+        let mut start = request!(StartNexusOperationExecutionRequest, operation_id: id.into());
+        (start.endpoint, start.service, start.operation) =
+            ("endpoint".into(), "s".into(), "o".into());
+        client.start_nexus_operation_execution(start).await.unwrap();
+    }
+    let query = "ActivityId LIKE 'a_' ORDER BY ActivityId".into();
+    let list = request!(ListActivityExecutionsRequest, query: query);
+    let page = client.list_activity_executions(list).await.unwrap();
+    let ids = page.get_ref().executions.iter().map(|it| &it.activity_id);
+    assert_eq!(Vec::from_iter(ids), ["a1", "a2", "a3"]);
+    let query = "OperationId LIKE 'a_' ORDER BY StartTime".into();
+    let list = request!(ListNexusOperationExecutionsRequest, query: query);
+    let page = client.list_nexus_operation_executions(list).await.unwrap();
+    let ids = page.get_ref().operations.iter().map(|it| &it.operation_id);
+    assert_eq!(Vec::from_iter(ids), ["a2", "a3", "a1"]);
+    drop((client, operator));
     node.stop().await;
 }
 

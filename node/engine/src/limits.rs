@@ -57,10 +57,12 @@ pub fn used_keys() -> impl Iterator<Item = &'static str> {
 /// Returns whether only the shell may refuse the values of a key. Older programs with the same
 /// engine version do not know it, so their `apply` stores any value.
 pub(crate) fn is_checked_by_shell(key: &str) -> bool {
-    const KEYS: [&str; 3] = [
+    const KEYS: [&str; 5] = [
         "component.nexusoperations.useSystemCallbackURL",
         "history.longPollExpirationInterval",
         "matching.longPollExpirationInterval",
+        "steadfast.sortRowsMax",
+        "system.visibilityDisableOrderByClause",
     ];
     KEYS.iter().any(|known| known.eq_ignore_ascii_case(key))
 }

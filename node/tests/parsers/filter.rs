@@ -2,10 +2,13 @@
 
 use super::memory::Memory;
 use std::sync::LazyLock;
+use steadfast_engine::budget::Budget;
 use steadfast_engine::id::ExecutionKind;
 use steadfast_engine::mutation::{ProposalId, Proposed};
 use steadfast_engine::read::namespace;
-use steadfast_engine::read::visibility::{self, Candidate, Filter, Statement, WorkerFilter};
+use steadfast_engine::read::visibility::{
+    self, Candidate, Dialect, Filter, Sort, SortedPage, Statement, WorkerFilter,
+};
 use steadfast_engine::{ENGINE_VERSION, Mutation, Timestamp, apply};
 use steadfast_proto::temporal::common::v1::{SearchAttributes, WorkflowType};
 use steadfast_proto::temporal::taskqueue::v1::TaskQueue;
@@ -22,6 +25,9 @@ pub(super) const SAMPLES: &[&str] = &[
     "Words NOT IN ('a', 'it''s') OR Note = 'two words' OR Day IS NOT NULL",
     "Word = 'a' AND WorkflowType IN ('a', 'b')",
     "ScheduleId = 'a'",
+    r"Word LIKE '%a_\%' OR WorkflowId NOT LIKE '_' ORDER BY Whole DESC, Word ASC, Day",
+    "WorkflowType LIKE '%' ORDER BY StartTime",
+    "ORDER BY CloseTime DESC",
     "ActivityId > 'a' AND TaskQueue = 'a'",
 ];
 
@@ -76,7 +82,7 @@ pub(super) fn read(query: &str) -> bool {
     if let Ok(filter) = WorkerFilter::parse(query) {
         std::hint::black_box(filter.matches(&WorkerHeartbeat::default()));
     }
-    let of_schedules = Filter::for_schedules(&namespace, query).is_ok();
+    let of_schedules = Filter::for_schedules(&namespace, query, Dialect::Extended).is_ok();
     let Ok(statement) = Statement::parse(query) else {
         return false;
     };
@@ -101,5 +107,24 @@ pub(super) fn read(query: &str) -> bool {
     }
     let all = visibility::slice(state, kind, namespace.number, None).unwrap();
     assert_eq!(found, matching(&all), "the index and a scan differ");
+    if let Some(order) = filter.order.clone() {
+        let page = SortedPage {
+            order,
+            after: None,
+            rows: all.len(),
+            selected_max: u64::MAX,
+        };
+        let mut sort = Sort::new(state, filter, kind, namespace.number, page).unwrap();
+        let (mut sorted, budget) = (Vec::new(), Budget::new(u64::MAX));
+        while !sort.is_at_end() {
+            let visited = sort.advance(state, &budget, |row, _| {
+                sorted.push(row.key().clone());
+                Ok(())
+            });
+            visited.unwrap();
+        }
+        sorted.sort();
+        assert_eq!(sorted, found, "a sort has other rows");
+    }
     true
 }

@@ -120,7 +120,9 @@ async fn plain(
     later: &Exceptions,
     gaps: &Exceptions,
 ) -> Result<bool, Error> {
-    let cluster = Cluster::start(3).await?;
+    // The recordings show Temporal's default, which refuses `ORDER BY` and `LIKE`.
+    let as_temporal = "--dynamic-config-value=system.visibilityDisableOrderByClause=true";
+    let cluster = Cluster::start_with(3, &[as_temporal]).await?;
     let address = cluster.addresses(1).grpc.clone();
     let (mut outcomes, mut skipped) = (Outcomes::new(), 0);
     let all = args.all || args.shrink || !args.filter.is_empty();

@@ -9,6 +9,7 @@ use super::older::{check_new_value, set_limit};
 use super::resolved::NamespaceLimits;
 use super::value::{self, Expected};
 use crate::budget::BUDGET_KEY;
+use crate::read::visibility::SORT_ROWS_KEY;
 use serde_json::Value;
 
 /// The narrowest part of the cluster that can have its own value.
@@ -50,6 +51,8 @@ pub(super) enum Kind {
     Texts,
     Text,
     Switch,
+    /// A whole number, not negative.
+    Count,
 }
 
 #[derive(Debug, Clone, Copy)]
@@ -159,6 +162,8 @@ keys! {
     Cluster Duration "callback.retryPolicy.initialInterval";
     Cluster Duration "callback.retryPolicy.maxInterval";
     Namespace Duration "callback.request.timeout";
+    Namespace Switch "system.visibilityDisableOrderByClause";
+    Namespace Count SORT_ROWS_KEY;
     Namespace Feature "steadfast.workflowLimits" => FeatureKey::WorkflowLimits;
     Namespace Feature "steadfast.queueConcurrency" => FeatureKey::ActivityLimits;
     Namespace Feature "steadfast.retention" => FeatureKey::Retention;
@@ -211,6 +216,7 @@ impl UsedKey {
             Kind::Addresses => value::check_addresses(value)?,
             Kind::Texts => value::check_texts(value)?,
             Kind::Switch => value.as_bool().map(drop).ok_or("true or false")?,
+            Kind::Count => value.as_u64().map(drop).ok_or("a whole number from 0")?,
             Kind::Text => value.as_str().map(drop).ok_or("a text")?,
             Kind::AttributeCount => attributes.count_max = value::attribute_count(value)?,
             Kind::AttributeBytes => attributes.value_bytes_max = value::attribute_bytes(value)?,

@@ -1,16 +1,20 @@
 //! The lists of executions: their rows in order, and the filters for them.
 
 mod attribute;
+mod backward;
 mod closed;
 mod expression;
 mod lexer;
+mod like;
 mod literal;
+mod order;
 mod parser;
 mod range;
 mod scan;
 mod schedules;
 mod search;
 mod selection;
+mod sort;
 mod text;
 mod totals;
 mod value;
@@ -22,10 +26,12 @@ mod tests;
 pub(crate) use attribute::NAMESPACE_DIVISION;
 pub use attribute::{Attribute, PREDEFINED_ATTRIBUTES, SYSTEM_ATTRIBUTES, is_reserved};
 pub use expression::Filter;
-pub use parser::Statement;
+pub use order::{Order, SortPosition};
+pub use parser::{Dialect, Statement};
 pub use range::Slice;
 pub use scan::Scan;
 pub use schedules::ScheduleQueryError;
+pub use sort::{SORT_ROWS_KEY, SORT_ROWS_MAX, Sort, SortedPage};
 pub use totals::Total;
 pub(crate) use value::{parse_duration, parse_duration_with_days, parse_time};
 pub use workers::WorkerFilter;

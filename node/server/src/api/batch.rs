@@ -1,13 +1,13 @@
 //! Batch jobs: start, stop, describe.
 
 use super::status::{convert_fault, convert_refusal, invalid};
-use super::{Api, RequiredState, validate};
+use super::{Api, RequiredState, validate, visibility};
 use crate::leader::batch::fills_disk;
 use crate::shard::Class;
 use steadfast_engine::Mutation;
 use steadfast_engine::read::batch;
 use steadfast_engine::read::target::workflow_not_found;
-use steadfast_engine::read::visibility::Statement;
+use steadfast_engine::read::visibility::{Dialect, Statement};
 use steadfast_proto::temporal::workflowservice::v1 as wire;
 use tonic::{Request, Status};
 
@@ -22,10 +22,13 @@ pub(crate) async fn start_batch_operation(
     api.namespace(&request.namespace, RequiredState::Open)
         .await?;
     validate::start_batch_operation(&request, &api.limits_in(&request.namespace)?)?;
+    let dialect = visibility::dialect(api, &request.namespace)?;
+    let parse = move |query: &str| parse_query(query, dialect).map(|it| it.needed_rule());
     let readers = api.shard.readers();
-    readers
-        .parse(&request.visibility_query, check_query)
-        .await??;
+    if let Some(rule) = readers.parse(&request.visibility_query, parse).await?? {
+        // The job keeps its query, and a later leader with an older program could not read it.
+        api.require_rule(rule)?;
+    }
     let class = if fills_disk(&request) {
         Class::Fills
     } else {
@@ -71,12 +74,18 @@ pub(crate) async fn describe_batch_operation(
     Ok(stored.describe())
 }
 
-fn check_query(query: &str) -> Result<(), Status> {
-    Statement::parse(query).map(drop).map_err(|error| {
+fn parse_query(query: &str, dialect: Dialect) -> Result<Statement, Status> {
+    let statement = Statement::parse_in(query, dialect).map_err(|error| {
         // Here, Temporal's text lacks these words.
         let text = error.0.replacen("malformed SQL query: ", "", 1);
         invalid(format!("invalid visibility query: {text}"))
-    })
+    })?;
+    if statement.has_order() {
+        return Err(invalid(
+            "invalid visibility query: operation is not supported: 'ORDER BY' clause",
+        ));
+    }
+    Ok(statement)
 }
 
 fn job_id(job_id: &str) -> Result<(), Status> {

@@ -1,5 +1,6 @@
 //! Counts executions.
 
+use super::status::invalid;
 use super::visibility::filter;
 use super::{Api, RequiredState};
 use crate::readers::Lane;
@@ -94,6 +95,11 @@ async fn count(
 ) -> Result<Counted, Status> {
     let namespace = api.namespace(namespace, RequiredState::Open).await?;
     let mut filter = filter(api, kind, &namespace, query).await?;
+    if filter.order.is_some() {
+        return Err(invalid(
+            "invalid query: operation is not supported: 'ORDER BY' clause",
+        ));
+    }
     let group_by = filter.group_by.clone();
     let (view, number) = (api.read().await?, namespace.number);
     let (readers, lane) = (api.shard.readers(), Lane::of(query));

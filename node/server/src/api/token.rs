@@ -10,6 +10,7 @@ use steadfast_engine::id::{NamespaceNumber, RunRef, TaskKind};
 use steadfast_engine::import::ForeignTask;
 use steadfast_engine::mutation::TaskToken;
 use steadfast_engine::read::namespace;
+use steadfast_engine::read::visibility::SortPosition;
 use steadfast_engine::rules::Rule;
 use steadfast_engine::{Fault, Tables};
 use tonic::Status;
@@ -19,6 +20,7 @@ const TASK: u8 = 0x11;
 const DIRECT: u8 = 0x21;
 const HISTORY: u8 = 0x31;
 const LIST: u8 = 0x41;
+const SORTED_LIST: u8 = 0x42;
 const NAMESPACES: u8 = 0x51;
 const ACTIVITY: u8 = 0x61;
 const ACTIVITY_OF_RUN: u8 = 0x62;
@@ -142,6 +144,11 @@ pub(crate) fn list(token: &ListToken) -> Bytes {
     encode(LIST, token)
 }
 
+/// Encodes a page token of a sorted list: the place of the last row of the page.
+pub(crate) fn sorted_list(last: &SortPosition) -> Bytes {
+    encode(SORTED_LIST, last)
+}
+
 /// Encodes a page token of ListNamespaces: the last namespace of the page.
 pub(crate) fn namespaces(last: NamespaceNumber) -> Bytes {
     encode(NAMESPACES, &last)
@@ -249,6 +256,11 @@ pub(crate) fn read_history(bytes: &[u8], backward: bool) -> Result<Option<Histor
 /// Decodes a list page token.
 pub(crate) fn read_list(bytes: &[u8]) -> Result<Option<ListToken>, Status> {
     read_page(LIST, bytes)
+}
+
+/// Decodes a page token of a sorted list.
+pub(crate) fn read_sorted_list(bytes: &[u8]) -> Result<Option<SortPosition>, Status> {
+    read_page(SORTED_LIST, bytes)
 }
 
 /// Decodes a page token of ListNamespaces.

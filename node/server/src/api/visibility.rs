@@ -1,7 +1,7 @@
 //! Listing and counting executions.
 
 use super::page::Entries;
-use super::status::invalid;
+use super::status::{convert_fault, invalid};
 use super::token::{self, ListToken};
 use super::{Api, RequiredState};
 use crate::readers::Lane;
@@ -10,8 +10,12 @@ use prost::Message;
 use std::collections::BTreeMap;
 use std::fmt::Write;
 use steadfast_engine::id::ExecutionKind;
-use steadfast_engine::read::namespace::StoredNamespace;
-use steadfast_engine::read::visibility::{self, Candidate, Filter, Scan, Statement};
+use steadfast_engine::limits::Scope;
+use steadfast_engine::read::namespace::{StoredNamespace, setting_in};
+use steadfast_engine::read::visibility::{
+    self, Candidate, Dialect, Filter, Order, SORT_ROWS_KEY, SORT_ROWS_MAX, Scan, Sort, SortedPage,
+    Statement,
+};
 use steadfast_engine::tables::Namespace;
 use steadfast_engine::{Fault, Key, Timestamp};
 use steadfast_proto::temporal::activity::v1::ActivityExecutionListInfo;
@@ -26,6 +30,8 @@ use tonic::{Request, Status};
 
 /// Limit and default of entries on a page (`frontend.visibilityMaxPageSize`).
 const PAGE_MAX: usize = 1_000;
+/// With this key, queries are refused as by Temporal's defaults.
+const DISABLE_ORDER_KEY: &str = "system.visibilityDisableOrderByClause";
 
 /// The parameters of a list. The type of the page's entries names the kind of the executions.
 struct Listing<'request> {
@@ -33,6 +39,14 @@ struct Listing<'request> {
     query: &'request str,
     page_size: i32,
     page_token: &'request [u8],
+}
+
+impl Listing<'_> {
+    fn wanted(&self) -> usize {
+        let size = usize::try_from(self.page_size).ok();
+        size.filter(|size| (1..=PAGE_MAX).contains(size))
+            .unwrap_or(PAGE_MAX)
+    }
 }
 
 /// Reads the `Listing` of a request. Some requests have no query, or another name for the page size.
@@ -282,44 +296,62 @@ pub(crate) async fn list_batch_operations(
     })
 }
 
+fn setting(api: &Api, key: &str, namespace: &str) -> Result<Option<serde_json::Value>, Status> {
+    let queue = None;
+    let value = setting_in(&api.shard.view(), key, &Scope { namespace, queue });
+    value.map_err(|fault| convert_fault(&fault))
+}
+
+/// Returns the forms of queries that a namespace accepts.
+pub(super) fn dialect(api: &Api, namespace: &str) -> Result<Dialect, Status> {
+    let is_disabled = setting(api, DISABLE_ORDER_KEY, namespace)? == Some(true.into());
+    Ok(match is_disabled {
+        true => Dialect::Temporal,
+        false => Dialect::Extended,
+    })
+}
+
 pub(super) async fn filter(
     api: &Api,
     kind: ExecutionKind,
     namespace: &StoredNamespace,
     query: &str,
 ) -> Result<Filter, Status> {
-    let namespace = namespace.clone();
-    let parse = move |query: &str| parse_filter(kind, &namespace, query);
+    let (dialect, namespace) = (dialect(api, &namespace.name)?, namespace.clone());
+    let parse = move |query: &str| parse_filter(kind, &namespace, query, dialect);
     api.shard.readers().parse(query, parse).await?
 }
 
-fn parse_filter(kind: ExecutionKind, namespace: &Namespace, query: &str) -> Result<Filter, Status> {
+fn parse_filter(
+    kind: ExecutionKind,
+    namespace: &Namespace,
+    query: &str,
+    dialect: Dialect,
+) -> Result<Filter, Status> {
     if kind == ExecutionKind::Schedule {
-        return Filter::for_schedules(namespace, query).map_err(|error| invalid(error.to_string()));
+        return Filter::for_schedules(namespace, query, dialect)
+            .map_err(|error| invalid(error.to_string()));
     }
-    let statement = Statement::parse(query).map_err(|error| invalid(error.to_string()))?;
+    let statement =
+        Statement::parse_in(query, dialect).map_err(|error| invalid(error.to_string()))?;
     Filter::new(kind, namespace, &statement).map_err(|error| invalid(error.to_string()))
 }
 
 async fn list<T: Entry>(api: &Api, listing: Listing<'_>) -> Result<Page<T>, Status> {
-    let Listing {
-        namespace,
-        query,
-        page_size,
-        page_token,
-    } = listing;
-    let namespace = api.namespace(namespace, RequiredState::Open).await?;
-    let filter = filter(api, T::KIND, &namespace, query).await?;
+    let (query, wanted) = (listing.query, listing.wanted());
+    let namespace = api
+        .namespace(listing.namespace, RequiredState::Open)
+        .await?;
+    let mut filter = filter(api, T::KIND, &namespace, query).await?;
     if filter.group_by.is_some() {
         return Err(invalid(
             "invalid query: operation is not supported: 'GROUP BY' clause",
         ));
     }
-    let wanted = usize::try_from(page_size)
-        .ok()
-        .filter(|size| (1..=PAGE_MAX).contains(size))
-        .unwrap_or(PAGE_MAX);
-    let after = token::read_list(page_token)?.map(|token| token.after);
+    if let Some(order) = filter.order.take() {
+        return sorted_list(api, &listing, &namespace, filter, order).await;
+    }
+    let after = token::read_list(listing.page_token)?.map(|token| token.after);
     let view = api.read().await?;
     let now = api.shard.known_time();
     // One more entry than the page holds shows that there is another page.
@@ -342,6 +374,53 @@ async fn list<T: Entry>(api: &Api, listing: Listing<'_>) -> Result<Page<T>, Stat
     Ok(Page {
         executions: entries.taken,
         next_page_token: token.unwrap_or_default(),
+    })
+}
+
+async fn sorted_list<T: Entry>(
+    api: &Api,
+    listing: &Listing<'_>,
+    namespace: &StoredNamespace,
+    filter: Filter,
+    order: Order,
+) -> Result<Page<T>, Status> {
+    let selected_max = setting(api, SORT_ROWS_KEY, &namespace.name)?.and_then(|it| it.as_u64());
+    let page = SortedPage {
+        order,
+        after: token::read_sorted_list(listing.page_token)?,
+        // One more entry than the page holds shows that there is another page.
+        rows: listing.wanted() + 1,
+        selected_max: selected_max.unwrap_or(SORT_ROWS_MAX),
+    };
+    let (view, number) = (api.read().await?, namespace.number);
+    let now = api.shard.known_time();
+    let (readers, lane) = (api.shard.readers(), Lane::of(listing.query));
+    let begun = readers.once(lane, move || {
+        Ok((Sort::new(&view, filter, T::KIND, number, page)?, view))
+    });
+    let (sort, view) = begun.await?;
+    let state = (sort, Entries::new(listing.wanted()), None);
+    let read = readers.run(lane, state, move |(sort, entries, last), budget| {
+        sort.advance(&view, budget, |candidate, position| {
+            let fits = T::of(candidate, now)?.is_none_or(|entry| {
+                let bytes = entry.encoded_len();
+                entries.add(entry, bytes)
+            });
+            if fits {
+                *last = Some(position);
+            }
+            Ok(())
+        })?;
+        Ok(entries.has_more || sort.is_at_end())
+    });
+    let (sort, entries, last) = read.await?;
+    let has_more = sort
+        .has_more()
+        .map_err(|error| invalid(error.to_string()))?;
+    let last = last.filter(|_| has_more || entries.has_more);
+    Ok(Page {
+        executions: entries.taken,
+        next_page_token: last.as_ref().map(token::sorted_list).unwrap_or_default(),
     })
 }
 

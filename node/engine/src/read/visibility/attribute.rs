@@ -4,6 +4,8 @@ use super::value::Value;
 use super::{Candidate, QueryError, StoredExecution};
 use crate::execution::is_set_by_server;
 use crate::id::ExecutionKind;
+
+use crate::places::WAITS_FOR;
 use crate::read::schedule::next_action_time;
 use crate::reply::Fault;
 use crate::tables::Namespace;
@@ -150,6 +152,11 @@ impl Attribute {
         if let Some((known, value_type)) = lookup(of_kind, name) {
             return Ok(made(value_type, AttributeSource::System(known)));
         }
+        // It is not among the predefined attributes, because `apply` of older versions reads those.
+        if name == WAITS_FOR && kind == ExecutionKind::Workflow {
+            let place = AttributeSource::Stored(name.to_owned());
+            return Ok(made(IndexedValueType::Keyword, place));
+        }
         if name == "ScheduleId" {
             return Ok(made(
                 IndexedValueType::Keyword,
@@ -211,6 +218,14 @@ impl Attribute {
             AttributeSource::Stored(name) if has_words && !is_set_by_server(name) => Some(name),
             AttributeSource::Stored(_) | AttributeSource::System(_) => None,
         }
+    }
+
+    /// Whether a value consists of words or items, and so has no order.
+    pub(super) fn is_multi_valued(&self) -> bool {
+        matches!(
+            self.value_type,
+            IndexedValueType::KeywordList | IndexedValueType::Text
+        )
     }
 
     pub(super) fn is_duration(&self) -> bool {

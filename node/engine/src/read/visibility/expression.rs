@@ -1,8 +1,11 @@
 //! Filters: queries whose names and values are resolved.
 
 use super::attribute::{Attribute, NAMESPACE_DIVISION};
+use super::like::Pattern;
 use super::literal::{STATUSES, convert_literal, keyword, parse_status, type_name};
+use super::order::Order;
 use super::parser::{Expr, Literal, Operator, Statement};
+use super::range::Route;
 use super::value::Value;
 use super::{Candidate, QueryError, status_name, text};
 use crate::id::ExecutionKind;
@@ -17,6 +20,9 @@ pub struct Filter {
     hides_divisions: Option<Attribute>,
     /// The column that a count is grouped by.
     pub group_by: Option<Attribute>,
+    /// The order that a list is sorted in.
+    pub order: Option<Order>,
+    pub(super) route: Route,
 }
 
 #[derive(Debug, Clone)]
@@ -42,6 +48,10 @@ pub(super) enum Condition {
         attribute: Attribute,
         prefix: String,
     },
+    Like {
+        attribute: Attribute,
+        pattern: Pattern,
+    },
     IsNull {
         attribute: Attribute,
     },
@@ -66,6 +76,7 @@ impl Condition {
             | Self::Not(_)
             | Self::Between { .. }
             | Self::StartsWith { .. }
+            | Self::Like { .. }
             | Self::IsNull { .. } => None,
         }
     }
@@ -118,6 +129,8 @@ impl Filter {
             condition,
             hides_divisions,
             group_by,
+            order: Order::new(kind, namespace, &statement.order_by)?,
+            route: Route::WHOLE_LIST,
         })
     }
 
@@ -197,7 +210,25 @@ impl Compiler<'_> {
                 column,
                 prefix,
                 negated,
-            } => negate(*negated, self.starts_with(column, prefix, *negated)?),
+            } => {
+                let operator = if *negated {
+                    "not starts_with"
+                } else {
+                    "starts_with"
+                };
+                let (attribute, prefix) = self.keyword_and_text(column, operator, prefix)?;
+                negate(*negated, Condition::StartsWith { attribute, prefix })
+            }
+            Expr::Like {
+                column,
+                pattern,
+                negated,
+            } => {
+                let operator = if *negated { "not like" } else { "like" };
+                let (attribute, text) = self.keyword_and_text(column, operator, pattern)?;
+                let pattern = Pattern::new(&text);
+                negate(*negated, Condition::Like { attribute, pattern })
+            }
             Expr::IsNull { column, negated } => {
                 let attribute = self.attribute(column)?;
                 negate(*negated, Condition::IsNull { attribute })
@@ -212,7 +243,7 @@ impl Compiler<'_> {
         high: &Literal,
     ) -> Result<Condition, QueryError> {
         let attribute = self.attribute(column)?;
-        if is_multi_valued(&attribute) || attribute.value_type == IndexedValueType::Bool {
+        if attribute.is_multi_valued() || attribute.value_type == IndexedValueType::Bool {
             let (name, shown) = (&attribute.name, type_name(attribute.value_type));
             return Err(QueryError(format!(
                 "invalid expression: cannot do range condition on search attribute '{name}' of \
@@ -234,29 +265,23 @@ impl Compiler<'_> {
         })
     }
 
-    fn starts_with(
+    /// Resolves both sides of an operator that looks at a part of a Keyword.
+    fn keyword_and_text(
         &mut self,
         column: &str,
-        prefix: &Literal,
-        negated: bool,
-    ) -> Result<Condition, QueryError> {
+        operator: &str,
+        value: &Literal,
+    ) -> Result<(Attribute, String), QueryError> {
         let attribute = self.attribute(column)?;
-        let operator = if negated {
-            "not starts_with"
-        } else {
-            "starts_with"
-        };
-        match prefix {
+        match value {
             Literal::Text(text)
                 if attribute.value_type == IndexedValueType::Keyword && !attribute.is_status() =>
             {
-                Ok(Condition::StartsWith {
-                    prefix: keyword(&attribute, text),
-                    attribute,
-                })
+                let text = keyword(&attribute, text);
+                Ok((attribute, text))
             }
             Literal::Text(_) | Literal::Number(_) | Literal::Bool(_) => {
-                Err(unsupported(&attribute, operator, prefix))
+                Err(unsupported(&attribute, operator, value))
             }
         }
     }
@@ -273,7 +298,7 @@ impl Compiler<'_> {
     ) -> Result<Condition, QueryError> {
         let attribute = self.attribute(column)?;
         let is_range = !matches!(operator, Operator::Equal | Operator::NotEqual);
-        if is_range && is_multi_valued(&attribute) {
+        if is_range && attribute.is_multi_valued() {
             return Err(unsupported(&attribute, operator.shown(), value));
         }
         if is_range && attribute.is_workflow_status() {
@@ -314,13 +339,6 @@ fn statuses(attribute: Attribute, is_in_range: impl Fn(&i32) -> bool) -> Conditi
     Condition::In { attribute, values }
 }
 
-fn is_multi_valued(attribute: &Attribute) -> bool {
-    matches!(
-        attribute.value_type,
-        IndexedValueType::KeywordList | IndexedValueType::Text
-    )
-}
-
 fn unsupported(attribute: &Attribute, operator: &str, value: &Literal) -> QueryError {
     let (name, shown) = (&attribute.name, value.shown());
     let value_type = type_name(attribute.value_type);
@@ -349,7 +367,7 @@ impl Condition {
             is_match(attribute, found, operator, value)
         };
         // A missing text or list contains nothing. Any other missing value is unknown.
-        let if_missing = |attribute: &Attribute| is_multi_valued(attribute).then_some(false);
+        let if_missing = |attribute: &Attribute| attribute.is_multi_valued().then_some(false);
         Ok(match self {
             Self::And(terms) => evaluate_terms(terms, candidate, false)?,
             Self::Or(terms) => evaluate_terms(terms, candidate, true)?,
@@ -391,6 +409,9 @@ impl Condition {
                     None
                 }
             },
+            Self::Like { attribute, pattern } => attribute
+                .keyword_of(candidate)?
+                .map(|text| pattern.matches(&text, &candidate.work)),
             Self::IsNull { attribute } => Some(attribute.value_of(candidate)?.is_none()),
         })
     }

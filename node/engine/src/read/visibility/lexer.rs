@@ -1,6 +1,6 @@
 //! Splits a query into tokens.
 
-use super::QueryError;
+use super::{QueryError, like};
 
 /// Temporal's parser puts this text in front of the query and counts it in the positions of errors.
 const IMPLICIT_PREFIX: usize = "select * from table1 where ".len();
@@ -37,7 +37,7 @@ const SYMBOLS: &[&str] = &[
 
 /// All tokens of a query; the last is [`Token::End`].
 pub(super) fn tokens(query: &str) -> Result<Vec<PlacedToken>, QueryError> {
-    let mut out = Vec::new();
+    let mut out: Vec<PlacedToken> = Vec::new();
     let mut at = 0;
     while let Some(character) = query[at..].chars().next() {
         if character.is_whitespace() {
@@ -53,7 +53,12 @@ pub(super) fn tokens(query: &str) -> Result<Vec<PlacedToken>, QueryError> {
                 "it has more than {TOKENS_MAX} words, values and signs; split it into several queries"
             )));
         }
-        let (token, end) = read_token(query, at, character)?;
+        // A pattern must still tell `\%` from `%`.
+        let kept: &[char] = match out.last().map(|last| &last.token) {
+            Some(Token::Word(word)) if word.eq_ignore_ascii_case("like") => &like::ESCAPED,
+            Some(_) | None => &[],
+        };
+        let (token, end) = read_token(query, at, character, kept)?;
         if end <= at {
             // An empty token would repeat without end.
             return Err(syntax_error(at + character.len_utf8(), None));
@@ -88,9 +93,14 @@ fn comment_length(query: &str, at: usize) -> Result<Option<usize>, QueryError> {
     }
 }
 
-fn read_token(query: &str, at: usize, first: char) -> Result<(Token, usize), QueryError> {
+fn read_token(
+    query: &str,
+    at: usize,
+    first: char,
+    kept: &[char],
+) -> Result<(Token, usize), QueryError> {
     if matches!(first, '\'' | '"' | '`') {
-        let (text, end) = quoted(query, at, first)?;
+        let (text, end) = quoted(query, at, first, kept)?;
         return Ok((
             if first == '`' {
                 Token::Name(text)
@@ -122,8 +132,13 @@ fn is_in_word(character: char) -> bool {
 }
 
 /// Reads a quoted text. Inside the text, a doubled quote or a quote after a backslash stands for
-/// one quote.
-fn quoted(query: &str, at: usize, quote: char) -> Result<(String, usize), QueryError> {
+/// one quote. The characters of `kept` keep their backslash.
+fn quoted(
+    query: &str,
+    at: usize,
+    quote: char,
+    kept: &[char],
+) -> Result<(String, usize), QueryError> {
     let mut text = String::new();
     let mut characters = query[at + 1..].char_indices().peekable();
     while let Some((offset, character)) = characters.next() {
@@ -142,6 +157,7 @@ fn quoted(query: &str, at: usize, quote: char) -> Result<(String, usize), QueryE
                 Some((_, 'b')) => text.push('\u{8}'),
                 Some((_, 'Z')) => text.push('\u{1a}'),
                 Some((_, '0')) => text.push('\0'),
+                Some((_, other)) if kept.contains(&other) => text.extend(['\\', other]),
                 Some((_, other)) => text.push(other),
                 None => break,
             }

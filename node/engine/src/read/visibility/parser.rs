@@ -2,12 +2,17 @@
 
 use super::QueryError;
 use super::lexer::{PlacedToken, Token, syntax_error, tokens};
+use crate::places::WAITS_FOR;
+use crate::rules::Rule;
 use std::cmp::Ordering;
 
 /// Limits the nesting of parentheses and NOTs, because the parser and the filter recurse.
 const DEPTH_MAX: usize = 100;
 /// Limits the conditions of a query, because each row is checked against all of them.
 pub(super) const CONDITIONS_MAX: usize = 10_000;
+/// Limits the characters of all patterns of a query. One row costs at most this number times the
+/// length of its values.
+const PATTERN_CHARACTERS_MAX: usize = 10_000;
 
 /// Words that Temporal's parser shows in lower case.
 const KEYWORDS: &[&str] = &[
@@ -68,6 +73,21 @@ impl Operator {
     }
 }
 
+/// The forms that a query may have.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Dialect {
+    /// Only those that Temporal accepts by default.
+    Temporal,
+    /// Also `ORDER BY` and `LIKE`.
+    Extended,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Direction {
+    Ascending,
+    Descending,
+}
+
 /// A condition as written. Its names are not resolved yet.
 #[derive(Debug, Clone, PartialEq)]
 pub(super) enum Expr {
@@ -95,6 +115,11 @@ pub(super) enum Expr {
         prefix: Literal,
         negated: bool,
     },
+    Like {
+        column: String,
+        pattern: Literal,
+        negated: bool,
+    },
     IsNull {
         column: String,
         negated: bool,
@@ -106,6 +131,8 @@ pub(super) enum Expr {
 pub struct Statement {
     pub(super) condition: Option<Expr>,
     pub(super) group_by: Vec<String>,
+    pub(super) order_by: Vec<(String, Direction)>,
+    needed_rule: Option<Rule>,
 }
 
 impl Statement {
@@ -114,12 +141,15 @@ impl Statement {
     /// # Errors
     /// [`QueryError`] with Temporal's text.
     pub fn parse(query: &str) -> Result<Self, QueryError> {
-        let mut parser = Parser {
-            tokens: tokens(query)?,
-            at: 0,
-            depth: 0,
-            conditions: 0,
-        };
+        Self::parse_in(query, Dialect::Extended)
+    }
+
+    /// As [`Statement::parse`], but accepts only the forms of a dialect.
+    ///
+    /// # Errors
+    /// [`QueryError`] with Temporal's text.
+    pub fn parse_in(query: &str, dialect: Dialect) -> Result<Self, QueryError> {
+        let mut parser = Parser::new(query, dialect)?;
         let at_clause =
             parser.is_word("group") || parser.is_word("order") || parser.is_word("limit");
         let condition = if at_clause || parser.peek() == &Token::End {
@@ -132,9 +162,11 @@ impl Statement {
         } else {
             Vec::new()
         };
-        if parser.take_word("order") {
-            return Err(not_supported("'ORDER BY' clause"));
-        }
+        let order_by = if parser.take_word("order") {
+            parser.order_by()?
+        } else {
+            Vec::new()
+        };
         if parser.take_word("limit") {
             return Err(not_supported("'LIMIT' clause"));
         }
@@ -145,18 +177,26 @@ impl Statement {
         Ok(Self {
             condition,
             group_by,
+            order_by,
+            needed_rule: parser.needed_rule,
         })
+    }
+
+    /// Returns the rule under which all nodes can read this query, unless they always can.
+    #[must_use]
+    pub fn needed_rule(&self) -> Option<Rule> {
+        self.needed_rule
+    }
+
+    #[must_use]
+    pub fn has_order(&self) -> bool {
+        !self.order_by.is_empty()
     }
 }
 
 /// Parses a condition without further clauses. Returns `None` for an empty query.
 pub(super) fn condition(query: &str) -> Result<Option<Expr>, QueryError> {
-    let mut parser = Parser {
-        tokens: tokens(query)?,
-        at: 0,
-        depth: 0,
-        conditions: 0,
-    };
+    let mut parser = Parser::new(query, Dialect::Temporal)?;
     if parser.peek() == &Token::End {
         return Ok(None);
     }
@@ -180,9 +220,24 @@ struct Parser {
     at: usize,
     depth: usize,
     conditions: usize,
+    dialect: Dialect,
+    needed_rule: Option<Rule>,
+    pattern_characters: usize,
 }
 
 impl Parser {
+    fn new(query: &str, dialect: Dialect) -> Result<Self, QueryError> {
+        Ok(Self {
+            tokens: tokens(query)?,
+            at: 0,
+            depth: 0,
+            conditions: 0,
+            dialect,
+            needed_rule: None,
+            pattern_characters: 0,
+        })
+    }
+
     fn peek(&self) -> &Token {
         &self.tokens[self.at.min(self.tokens.len() - 1)].token
     }
@@ -242,6 +297,46 @@ impl Parser {
                 return Ok(columns);
             }
         }
+    }
+
+    fn order_by(&mut self) -> Result<Vec<(String, Direction)>, QueryError> {
+        if self.dialect == Dialect::Temporal {
+            return Err(not_supported("'ORDER BY' clause"));
+        }
+        if !self.take_word("by") {
+            return Err(self.unexpected());
+        }
+        let mut columns = Vec::new();
+        loop {
+            let name = self.column()?;
+            if self.take_word("desc") {
+                columns.push((name, Direction::Descending));
+            } else {
+                self.take_word("asc");
+                columns.push((name, Direction::Ascending));
+            }
+            if !self.take_symbol(",") {
+                return Ok(columns);
+            }
+        }
+    }
+
+    fn like(&mut self, column: String, negated: bool) -> Result<Expr, QueryError> {
+        let pattern = self.value()?;
+        if let Literal::Text(text) = &pattern {
+            self.pattern_characters += text.chars().count();
+        }
+        if self.pattern_characters > PATTERN_CHARACTERS_MAX {
+            return Err(QueryError(format!(
+                "its patterns have more than {PATTERN_CHARACTERS_MAX} characters; use IN for a list of values"
+            )));
+        }
+        self.needed_rule = Some(Rule::LikeInBatches);
+        Ok(Expr::Like {
+            column,
+            pattern,
+            negated,
+        })
     }
 
     fn or(&mut self) -> Result<Expr, QueryError> {
@@ -305,6 +400,9 @@ impl Parser {
 
     fn condition(&mut self) -> Result<Expr, QueryError> {
         let column = self.column()?;
+        if column == WAITS_FOR {
+            self.needed_rule = Some(Rule::WorkflowLimits);
+        }
         let negated = self.take_word("not");
         if self.take_word("between") {
             let low = self.value()?;
@@ -332,6 +430,9 @@ impl Parser {
                 negated,
             });
         }
+        if self.dialect == Dialect::Extended && self.take_word("like") {
+            return self.like(column, negated);
+        }
         for refused in ["like", "regexp", "rlike"] {
             if self.take_word(refused) {
                 let value = self.value()?.shown();
@@ -351,6 +452,10 @@ impl Parser {
             }
             return Ok(Expr::IsNull { column, negated });
         }
+        self.comparison(column)
+    }
+
+    fn comparison(&mut self, column: String) -> Result<Expr, QueryError> {
         let Some(operator) = self.operator() else {
             return match self.peek() {
                 Token::Word(_) if !self.ends_condition() => Err(self.unexpected()),

@@ -1,10 +1,11 @@
 //! Searches a list with a filter, without reading rows that the filter can't select.
 
-use super::Candidate;
 use super::expression::{Condition, Filter};
+use super::parser::Direction;
 use super::search::{Found, search};
 use super::selection::Selection;
 use super::value::Value;
+use super::{Candidate, backward};
 use crate::id::{ExecutionKind, NamespaceNumber, RunRef};
 use crate::read::namespace;
 use crate::read::target::runs;
@@ -25,6 +26,22 @@ pub struct Slice<'tables> {
     pub searched: Option<Key>,
 }
 
+/// How a sort goes through the list.
+#[derive(Debug, Clone)]
+pub(super) struct Route {
+    /// The list's own order has the latest times first.
+    pub(super) direction: Direction,
+    /// The search may skip the rows that are not in all of these.
+    pub(super) within: Vec<Selection>,
+}
+
+impl Route {
+    pub(super) const WHOLE_LIST: Self = Self {
+        direction: Direction::Descending,
+        within: Vec::new(),
+    };
+}
+
 impl Filter {
     /// Returns the next rows after the key `after` that may match, usually at most `limit`. The
     /// caller still checks each of them.
@@ -36,22 +53,36 @@ impl Filter {
         after: Option<&Key>,
         limit: usize,
     ) -> Result<Slice<'tables>, Fault> {
+        let Route { direction, .. } = self.route;
         if let Some(id) = self.id()
             && let Some(mut rows) = rows_of(tables, kind, namespace, id)?
         {
-            rows.retain(|row| after.is_none_or(|after| row.key() > after));
+            rows.retain(|row| {
+                after.is_none_or(|after| match direction {
+                    Direction::Descending => row.key() > after,
+                    Direction::Ascending => row.key() < after,
+                })
+            });
             let searched = None;
             return Ok(Slice { rows, searched });
         }
         let list = visibility_prefix(kind, namespace);
-        let from = match after {
-            Some(key) if key.starts_with(&list) => SortKey::of(key).successor(),
-            // The key comes from a client, and may be of another list.
-            Some(key) if *key > list => SortKey::END,
-            Some(_) | None => SortKey::FIRST,
-        };
         let selections = self.selections(tables, kind)?;
-        let Found { rows, searched } = search(tables, &list, &selections, from, limit)?;
+        let Found { rows, searched } = match direction {
+            Direction::Descending => {
+                let from = match after {
+                    Some(key) if key.starts_with(&list) => SortKey::of(key).successor(),
+                    // The key comes from a client, and may be of another list.
+                    Some(key) if *key > list => SortKey::END,
+                    Some(_) | None => SortKey::FIRST,
+                };
+                search(tables, &list, &selections, from, limit)?
+            }
+            Direction::Ascending => {
+                let before = after.map_or(SortKey::END, SortKey::of);
+                backward::search(tables, &list, &selections, before, limit)?
+            }
+        };
         let searched = searched.map(|searched| searched.under(&list));
         Ok(Slice { rows, searched })
     }
@@ -64,6 +95,7 @@ impl Filter {
     ) -> Result<Vec<Selection>, Fault> {
         let condition = self.condition.as_ref();
         let mut selections = condition.map(Condition::selections).unwrap_or_default();
+        selections.extend_from_slice(&self.route.within);
         if selections.iter().any(Selection::needs_index) {
             let has_index = has_index(tables, kind)?;
             selections.retain(|selection| has_index || !selection.needs_index());

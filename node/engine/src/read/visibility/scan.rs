@@ -1,5 +1,7 @@
 //! Goes through the rows that match a filter, in pieces whose work is counted.
 
+use super::parser::Direction;
+use super::selection::Selection;
 use super::{Candidate, Filter, SLICE_ROWS, Slice};
 use crate::budget::{Budget, SLICE_STEPS};
 use crate::id::{ExecutionKind, NamespaceNumber};
@@ -55,6 +57,19 @@ impl Scan {
         self
     }
 
+    /// Meets the open executions by start time, and the closed ones by close time, in this direction.
+    pub(super) fn by_time(mut self, direction: Direction) -> Self {
+        self.filter.route.direction = direction;
+        self
+    }
+
+    /// Lets the next read skip the rows that are not in all selections.
+    pub(super) fn narrow(&mut self, within: impl FnOnce() -> Vec<Selection>) {
+        if self.rows.is_empty() {
+            self.filter.route.within = within();
+        }
+    }
+
     /// Ends at the first closed execution. Open executions come first.
     pub(crate) fn stop_at_closed(&mut self) {
         self.only_open = true;
@@ -102,7 +117,11 @@ impl Scan {
         self.is_read = searched.is_none();
         self.after = searched;
         // A filter that the index does not cover selects few of the rows.
-        self.limit = SLICE_ROWS;
+        self.limit = match self.filter.route.within.is_empty() {
+            true => SLICE_ROWS,
+            // A sort narrows the search before each read, so small reads let it skip more.
+            false => (2 * self.limit).min(SLICE_ROWS),
+        };
         Ok(())
     }
 }

@@ -5,7 +5,7 @@ use super::QueryError;
 use super::attribute::{PREDEFINED_ATTRIBUTES, SCHEDULE_ATTRIBUTES, SYSTEM_ATTRIBUTES};
 use super::expression::Filter;
 use super::lexer::{Token, tokens};
-use super::parser::{Expr, Statement};
+use super::parser::{Dialect, Expr, Statement};
 use crate::id::ExecutionKind;
 use crate::tables::Namespace;
 
@@ -32,12 +32,17 @@ impl Filter {
     ///
     /// # Errors
     /// [`ScheduleQueryError`] with Temporal's text.
-    pub fn for_schedules(namespace: &Namespace, query: &str) -> Result<Self, ScheduleQueryError> {
+    pub fn for_schedules(
+        namespace: &Namespace,
+        query: &str,
+        dialect: Dialect,
+    ) -> Result<Self, ScheduleQueryError> {
         if let Some(name) = ordered_by(query)? {
             check_name(namespace, &name, &name)?;
         }
-        let statement = Statement::parse(query)?;
-        for name in &statement.group_by {
+        let statement = Statement::parse_in(query, dialect)?;
+        let order_by = statement.order_by.iter().map(|(name, _)| name);
+        for name in statement.group_by.iter().chain(order_by) {
             check_name(namespace, name, name)?;
         }
         if let Some(condition) = &statement.condition {
@@ -47,7 +52,7 @@ impl Filter {
     }
 }
 
-/// Returns the column after ORDER BY. The parser refuses that clause without a look at the column.
+/// Returns the column after ORDER BY. Temporal checks it before it refuses that clause.
 fn ordered_by(query: &str) -> Result<Option<String>, QueryError> {
     let tokens = tokens(query)?;
     let is = |token: &Token, word: &str| matches!(token, Token::Word(found) if found.eq_ignore_ascii_case(word));
@@ -77,6 +82,7 @@ fn check_condition(namespace: &Namespace, condition: &Expr) -> Result<(), Schedu
         Expr::Between { column, .. }
         | Expr::In { column, .. }
         | Expr::StartsWith { column, .. }
+        | Expr::Like { column, .. }
         | Expr::IsNull { column, .. } => check_name(namespace, column, column),
     }
 }
@@ -108,7 +114,7 @@ mod tests {
     #[test]
     fn only_attributes_of_schedules_are_allowed() {
         let namespace = crate::namespace::new_with_defaults("shop", String::new());
-        let text = |query: &str| match Filter::for_schedules(&namespace, query) {
+        let text = |query: &str| match Filter::for_schedules(&namespace, query, Dialect::Extended) {
             Ok(_) => String::new(),
             Err(error) => error.to_string(),
         };

@@ -17,7 +17,7 @@ const SEEKS_MAX: usize = 500_000;
 const STEPS_MIN: usize = 64;
 /// The number of records that the first scan of a part reads. A further scan reads twice as many if
 /// the search needed most of the last ones.
-const FIRST_SCAN: usize = 8;
+pub(super) const FIRST_SCAN: usize = 8;
 /// The list is read in order, and not row by row, while this share of its rows is selected.
 const DENSE_SHARE: usize = 8;
 
@@ -44,8 +44,7 @@ pub(super) fn search<'tables>(
     let mut list = ListReader::new(tables, list);
     let mut rows = Vec::new();
     let (mut searched, mut next) = (from.clone(), from);
-    let parts: usize = selections.iter().map(Selection::parts).sum();
-    for _ in 0..(SEEKS_MAX / parts.max(1)).clamp(STEPS_MIN, STEPS_MAX) {
+    for _ in 0..steps_of(selections) {
         if rows.len() == limit {
             break;
         }
@@ -67,6 +66,12 @@ pub(super) fn search<'tables>(
     }
     let searched = Some(searched);
     Ok(Found { rows, searched })
+}
+
+/// Returns the most steps that one slice takes through these selections.
+pub(super) fn steps_of(selections: &[Selection]) -> usize {
+    let parts: usize = selections.iter().map(Selection::parts).sum();
+    (SEEKS_MAX / parts.max(1)).clamp(STEPS_MIN, STEPS_MAX)
 }
 
 /// A place that a walk has reached.

@@ -95,7 +95,9 @@ impl Condition {
                 }
                 Operator::NotEqual => Vec::new(),
             },
-            Self::Not(_) | Self::StartsWith { .. } | Self::IsNull { .. } => Vec::new(),
+            Self::Not(_) | Self::StartsWith { .. } | Self::Like { .. } | Self::IsNull { .. } => {
+                Vec::new()
+            }
         }
     }
 }
@@ -127,13 +129,30 @@ fn between(attribute: &Attribute, low: Option<&Value>, high: Option<&Value>) -> 
     };
     let (low, high) = (time(low), time(high));
     if attribute.is_close_time() {
-        let first = high.map_or(SortKey::CLOSED, SortKey::closed_until);
-        let end = low.map_or(SortKey::END, |low| SortKey::closed_until(before(low)));
-        return vec![Selection::Range(first..end)];
+        return vec![closed_between(low, high)];
     }
     if !attribute.is_start_time() {
         return Vec::new();
     }
+    started(low, high)
+}
+
+/// Returns the rows that closed between two times, which are included.
+pub(super) fn closed_between(low: Option<Timestamp>, high: Option<Timestamp>) -> Selection {
+    let first = high.map_or(SortKey::CLOSED, SortKey::closed_until);
+    let end = low.map_or(SortKey::END, |low| SortKey::closed_until(before(low)));
+    Selection::Range(first..end)
+}
+
+/// Returns the open rows that started between two times, which are included.
+pub(super) fn open_between(low: Option<Timestamp>, high: Option<Timestamp>) -> Selection {
+    let first = high.map_or(SortKey::FIRST, SortKey::open_until);
+    let end = low.map_or(SortKey::CLOSED, |low| SortKey::open_until(before(low)));
+    Selection::Range(first..end)
+}
+
+/// Returns selections of which each contains all rows that started between two times.
+pub(super) fn started(low: Option<Timestamp>, high: Option<Timestamp>) -> Vec<Selection> {
     let since = low.map(started_since);
     let until = high.map(|high| started_between(low.unwrap_or_default(), high));
     since.into_iter().chain(until).collect()

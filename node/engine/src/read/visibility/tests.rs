@@ -67,11 +67,8 @@ fn tables() -> Memory {
 }
 
 fn listed(query: &str) -> Result<String, QueryError> {
-    let filter = Filter::new(
-        ExecutionKind::Workflow,
-        &namespace(),
-        &Statement::parse(query)?,
-    )?;
+    let statement = Statement::parse_in(query, Dialect::Temporal)?;
+    let filter = Filter::new(ExecutionKind::Workflow, &namespace(), &statement)?;
     let tables = tables();
     let candidates = slice(&tables, ExecutionKind::Workflow, NS, None).unwrap();
     let chosen = candidates

@@ -142,6 +142,7 @@ impl Condition {
             | Self::Between { attribute, .. }
             | Self::In { attribute, .. }
             | Self::StartsWith { attribute, .. }
+            | Self::Like { attribute, .. }
             | Self::IsNull { attribute } => attribute.is_type() || attribute.is_status(),
         }
     }

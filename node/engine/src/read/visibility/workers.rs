@@ -121,6 +121,8 @@ fn holds(condition: &Expr, worker: &WorkerHeartbeat) -> Option<bool> {
         }
         // Temporal evaluates neither for workers.
         Expr::Not(_) | Expr::In { .. } => None,
+        // The parser refuses it for workers.
+        Expr::Like { .. } => None,
     }
 }
 

@@ -58,6 +58,7 @@ fn encode_again(input: &[u8]) -> Vec<Bytes> {
         });
     let history = |backward| token::read_history(input, backward).ok().flatten();
     let list = token::read_list(input).ok().flatten();
+    let sorted = token::read_sorted_list(input).ok().flatten();
     let namespaces = token::read_namespaces(input).ok().flatten();
     let activity = token::read_activity(input).ok().flatten();
     let callback = str::from_utf8(input)
@@ -69,6 +70,7 @@ fn encode_again(input: &[u8]) -> Vec<Bytes> {
         history(false).as_ref().map(token::history),
         history(true).as_ref().map(token::history),
         list.as_ref().map(token::list),
+        sorted.as_ref().map(token::sorted_list),
         namespaces.map(token::namespaces),
         activity.as_ref().map(token::activity),
     ];

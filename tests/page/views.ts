@@ -16,7 +16,17 @@ export function schedule(id: string, namespace = 'default'): string {
   return address('/ui/schedule', { namespace, id });
 }
 
-const LISTS = ['task-queues', 'workflows', 'start', 'schedules', 'batch-jobs', 'workers', 'deployments', 'nexus-endpoints'];
+const LISTS = [
+  'task-queues',
+  'limits',
+  'workflows',
+  'start',
+  'schedules',
+  'batch-jobs',
+  'workers',
+  'deployments',
+  'nexus-endpoints',
+];
 const ACTIONS = ['signal', 'query', 'cancel', 'terminate', 'reset'];
 
 /** Each kind of view with the shop's data, by the name of its picture. */

@@ -14,6 +14,7 @@ pub(crate) const NAMESPACES: &str = "/ui/namespaces";
 pub(crate) const LOGIN: &str = "/ui/login";
 pub(crate) const LOGOUT: &str = "/ui/logout";
 pub(crate) const TASK_QUEUES: &str = "/ui/task-queues";
+pub(crate) const LIMITS: &str = "/ui/limits";
 pub(crate) const WORKFLOWS: &str = "/ui/workflows";
 pub(crate) const WORKFLOW: &str = "/ui/workflow";
 pub(crate) const DOWNLOAD: &str = "/ui/workflow/history.json";

@@ -70,6 +70,7 @@ calls! { AdminServiceClient in admin:
     health(HealthRequest) -> HealthResponse;
     overview(OverviewRequest) -> OverviewResponse;
     list_task_queues(ListTaskQueuesRequest) -> ListTaskQueuesResponse;
+    describe_limits(DescribeLimitsRequest) -> DescribeLimitsResponse;
     get_config(GetConfigRequest) -> GetConfigResponse;
 }
 

@@ -9,13 +9,14 @@ use maud::{DOCTYPE, Markup, html};
 use tonic::Status;
 
 /// The name of each tab, and the beginnings of the paths that belong to it. It opens the first.
-const TABS: [(&str, &[&str]); 10] = [
+const TABS: [(&str, &[&str]); 11] = [
     ("Cluster", &[address::CLUSTER]),
     (
         "Workflows",
         &[address::WORKFLOWS, address::WORKFLOW, address::START],
     ),
     ("Task queues", &[address::TASK_QUEUES]),
+    ("Limits", &[address::LIMITS]),
     ("Schedules", &[address::SCHEDULES, address::SCHEDULE]),
     ("Batch jobs", &[address::BATCH_JOBS]),
     ("Workers", &[address::WORKERS]),

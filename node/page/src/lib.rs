@@ -14,6 +14,7 @@ mod deployments;
 mod endpoints;
 mod form;
 mod frame;
+mod limits;
 mod login;
 mod namespaces;
 mod parts;
@@ -111,6 +112,7 @@ pub fn router(stack: Stack, options: Options) -> Router {
         .route(address::LOGIN, get(login::show).post(login::log_in))
         .route(address::LOGOUT, get(login::ask).post(login::log_out))
         .route(address::TASK_QUEUES, get(task_queues::show))
+        .route(address::LIMITS, get(limits::show))
         .route(address::WORKFLOWS, get(workflows::show))
         .route(address::WORKFLOW, get(workflow::show))
         .route(address::DOWNLOAD, get(download::send))

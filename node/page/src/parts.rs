@@ -84,19 +84,22 @@ pub(crate) fn alert(status: &Status) -> Markup {
 /// Shows a table that scrolls sideways on a small screen. A heading that begins with `#` belongs
 /// to a column of numbers.
 pub(crate) fn table(label: &str, headings: &[&str], rows: &Markup) -> Markup {
+    let headings = html! {
+        @for heading in headings {
+            @match heading.strip_prefix('#') {
+                Some(heading) => th.number scope="col" { (heading) },
+                None => th scope="col" { (heading) },
+            }
+        }
+    };
+    table_under(label, &headings, rows)
+}
+
+/// As [`table`], but with the caller's own cells as headings.
+pub(crate) fn table_under(label: &str, headings: &Markup, rows: &Markup) -> Markup {
     html! {
         .table role="group" aria-label=(label) tabindex="0" {
-            table {
-                thead { tr {
-                    @for heading in headings {
-                        @match heading.strip_prefix('#') {
-                            Some(heading) => th.number scope="col" { (heading) },
-                            None => th scope="col" { (heading) },
-                        }
-                    }
-                } }
-                tbody { (rows) }
-            }
+            table { thead { tr { (headings) } } tbody { (rows) } }
         }
     }
 }

@@ -1,10 +1,12 @@
 //! The list of workflows, with Temporal's filters and the counts by status.
 
+mod order;
+
 use crate::api::{Api, SIDE_LIMIT};
 use crate::frame::View;
 use crate::parts::{self, Tone};
 use crate::visit::Visit;
-use crate::{address, payload, text, time};
+use crate::{address, limits, payload, text, time};
 use axum::response::Response;
 use maud::{Markup, html};
 use steadfast_proto::temporal::enums::v1::{IndexedValueType, WorkflowExecutionStatus};
@@ -15,11 +17,14 @@ use tonic::{Code, Status};
 
 const PAGE_SIZE: i32 = 50;
 const REFRESH_SECONDS: u32 = 5;
-const EXAMPLES: [&str; 4] = [
+/// For a list whose order makes the server read all selected rows.
+const COSTLY_REFRESH_SECONDS: u32 = 30;
+const EXAMPLES: [&str; 5] = [
     "WorkflowId STARTS_WITH \"order-\"",
     "WorkflowType = \"order\" AND ExecutionStatus != \"Completed\"",
     "StartTime > \"2026-01-31T12:00:00Z\"",
     "ExecutionDuration > \"10m\"",
+    "WorkflowId LIKE \"%-eu-%\" ORDER BY CloseTime DESC",
 ];
 
 /// The statuses that occur, each with its number of runs.
@@ -52,7 +57,8 @@ fn status_named(name: &str) -> Option<WorkflowExecutionStatus> {
 }
 
 async fn list(visit: &Visit) -> Result<wire::ListWorkflowExecutionsResponse, Status> {
-    let query = match (visit.field("query").trim(), visit.field("status")) {
+    let (filter, written) = order::split(visit.field("query"));
+    let condition = match (filter, visit.field("status")) {
         (filter, "") => filter.to_owned(),
         ("", status) => address::equals("ExecutionStatus", status),
         (filter, status) => format!(
@@ -60,17 +66,23 @@ async fn list(visit: &Visit) -> Result<wire::ListWorkflowExecutionsResponse, Sta
             address::equals("ExecutionStatus", status)
         ),
     };
+    // A comment at the end of the filter ends with its line.
+    let query = format!(
+        "{condition}\n{}",
+        order::clause(visit.field(order::FIELD), written)
+    );
     let request = wire::ListWorkflowExecutionsRequest {
         namespace: visit.namespace.clone(),
         page_size: PAGE_SIZE,
         next_page_token: visit.address.query.page_token()?,
-        query,
+        query: query.trim().to_owned(),
     };
     visit.api.list_workflow_executions(request).await
 }
 
 pub(crate) async fn show(visit: Visit) -> Response {
-    let (side, filter) = (visit.api.within(SIDE_LIMIT), visit.field("query").trim());
+    let side = visit.api.within(SIDE_LIMIT);
+    let (filter, written) = order::split(visit.field("query"));
     let namespace = visit.namespace.clone();
     let (listed, counts, attributes) = tokio::join!(
         list(&visit),
@@ -78,15 +90,8 @@ pub(crate) async fn show(visit: Visit) -> Response {
         side.list_search_attributes(operator::ListSearchAttributesRequest { namespace }),
     );
     let failed = listed.as_ref().err();
-    let bad_filter = failed.filter(|it| it.code() == Code::InvalidArgument && !filter.is_empty());
-    let headings = [
-        "Workflow ID",
-        "Status",
-        "Type",
-        "Task queue",
-        "Started",
-        "#Duration",
-    ];
+    let has_query = !filter.is_empty() || !written.is_empty();
+    let bad_filter = failed.filter(|it| it.code() == Code::InvalidArgument && has_query);
     let body = html! {
         .title {
             h1 { "Workflows" }
@@ -98,7 +103,7 @@ pub(crate) async fn show(visit: Visit) -> Response {
             Ok(listed) => {
                 (statuses(&visit, &counts))
                 @if !listed.executions.is_empty() {
-                    (parts::table("Workflows", &headings, &html! {
+                    (parts::table_under("Workflows", &order::headings(&visit), &html! {
                         @for run in &listed.executions { (row(&visit, run)) }
                     }))
                 } @else if filter.is_empty() && visit.field("status").is_empty() {
@@ -111,14 +116,21 @@ pub(crate) async fn show(visit: Visit) -> Response {
                 }
                 (parts::pages(&visit, &listed.next_page_token))
             },
-            Err(status) => @if bad_filter.is_none() { (parts::problem(status)) },
+            Err(status) => {
+                @if bad_filter.is_none() { (parts::problem(status)) }
+                @if !visit.field(order::FIELD).is_empty() {
+                    @let unsorted = visit.here().page(&[]).with(order::FIELD, "");
+                    p { a href=(unsorted) { "Show the list in its own order" } }
+                }
+            },
         }
     };
-    visit.show(
-        View::new("Workflows", body)
-            .with_problem(failed)
-            .live(REFRESH_SECONDS),
-    )
+    let seconds = match order::is_costly(visit.field(order::FIELD), written) {
+        true => COSTLY_REFRESH_SECONDS,
+        false => REFRESH_SECONDS,
+    };
+    let view = View::new("Workflows", body);
+    visit.show(view.with_problem(failed).live(seconds))
 }
 
 fn filter_form(visit: &Visit, problem: Option<&Status>) -> Markup {
@@ -208,6 +220,9 @@ fn row(visit: &Visit, run: &WorkflowExecutionInfo) -> Markup {
             td {
                 (parts::run_state(run.status()))
                 @if has_problem(run) { " " (parts::state(Tone::Bad, "Stuck")) }
+                @if limits::awaited_rule(run).is_some() {
+                    " " (parts::state(Tone::Neutral, "Waits for a place"))
+                }
             }
             td.name {
                 a.plain href=(visit.filter_link("WorkflowType", kind)) { (text::name(kind)) }

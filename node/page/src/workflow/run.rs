@@ -4,11 +4,14 @@ use super::history::{Order, Source};
 use super::version::{self, Wanted};
 use crate::api::SIDE_LIMIT;
 use crate::visit::Visit;
+use crate::{limits, time};
 use bytes::Bytes;
 use std::collections::{BTreeMap, BTreeSet};
+use steadfast_proto::internal::admin::v1 as admin;
 use steadfast_proto::temporal::common::v1::WorkflowExecution;
 use steadfast_proto::temporal::enums::v1::{
-    CallbackState, TaskQueueType, TimeoutType, WorkflowExecutionStatus, WorkflowTaskFailedCause,
+    CallbackState, PendingActivityState, TaskQueueType, TimeoutType, WorkflowExecutionStatus,
+    WorkflowTaskFailedCause,
 };
 use steadfast_proto::temporal::failure::v1::Failure;
 use steadfast_proto::temporal::history::v1::history_event::Attributes;
@@ -56,6 +59,8 @@ pub(super) struct Run {
     pub(super) last_polls: BTreeMap<Queue, Option<i64>>,
     /// For the queues that have versions: the workers whose polls count.
     pub(super) wanted: BTreeMap<Queue, Wanted>,
+    /// The run's place among those that wait, or the limits of its activities' queues.
+    pub(super) limits: admin::DescribeLimitsResponse,
 }
 
 /// The end of a workflow task that did not complete.
@@ -122,14 +127,16 @@ impl Run {
             .collect();
     }
 
-    /// Reads the first event, the newest events, and the pollers.
+    /// Reads the first event, the newest events, the pollers and the limits.
     pub(super) async fn read_details(&mut self, visit: &Visit) {
         let source = Source::of(visit, self);
-        let (first, recent, last_polls) = tokio::join!(
+        let (first, recent, last_polls, limits) = tokio::join!(
             source.page(Order::OldestFirst, 1, Bytes::new()),
             read_recent(&source),
             self.read_polls(visit),
+            self.read_limits(visit),
         );
+        self.limits = limits.unwrap_or_default();
         let first = first.and_then(|page| page.decode(1)).ok();
         let first = first.and_then(|mut events| events.pop()?.attributes);
         if let Some(Attributes::WorkflowExecutionStartedEventAttributes(started)) = first {
@@ -148,6 +155,22 @@ impl Run {
         self.wanted
             .extend(wanted.map(|wanted| (queue.clone(), wanted)));
         self.last_polls.insert(queue, at_ms);
+    }
+
+    /// Makes no call for a run that no limit can hold back.
+    async fn read_limits(&self, visit: &Visit) -> Option<admin::DescribeLimitsResponse> {
+        let execution = match limits::awaited_rule(&self.info) {
+            Some(_) => self.execution.clone(),
+            None if self.is_open() && self.activities.iter().any(is_queued) => Default::default(),
+            None => return None,
+        };
+        let request = admin::DescribeLimitsRequest {
+            namespace: visit.namespace.clone(),
+            workflow_id: execution.workflow_id,
+            run_id: execution.run_id,
+        };
+        let api = visit.api.within(SIDE_LIMIT);
+        api.describe_limits(request).await.ok()
     }
 
     async fn read_polls(&self, visit: &Visit) -> Vec<(Queue, LastPoll)> {
@@ -284,6 +307,12 @@ pub(super) fn queue_of(activity: &workflow::PendingActivityInfo) -> &str {
         .as_ref()
         .and_then(|it| it.task_queue.as_ref());
     queue.map_or("", |queue| &queue.name)
+}
+
+/// Returns whether an activity is in its queue, and not in a back-off.
+pub(super) fn is_queued(activity: &workflow::PendingActivityInfo) -> bool {
+    activity.state() == PendingActivityState::Scheduled
+        && time::instant(activity.next_attempt_schedule_time).is_none()
 }
 
 pub(super) fn type_of(activity: &workflow::PendingActivityInfo) -> &str {

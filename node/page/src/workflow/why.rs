@@ -2,6 +2,7 @@
 
 mod activity;
 mod calls;
+mod places;
 #[cfg(test)]
 mod tests;
 
@@ -71,6 +72,10 @@ pub(super) fn reasons(run: &Run, spans: &Spans<'_>, now: Now) -> Vec<Reason> {
     if run.info.status() == WorkflowExecutionStatus::Paused {
         reasons.push(reason(Rank::Held, pause(run, now)));
     }
+    let place = places::of_run(run);
+    // No worker could help a run that has no place.
+    let needs_worker_later = run.task.is_none() && place.is_none();
+    reasons.extend(place);
     reasons.extend(workflow_task(run, now));
     reasons.extend(delayed_start(run, now));
     reasons.extend(activity::reasons(run, now));
@@ -97,7 +102,7 @@ pub(super) fn reasons(run: &Run, spans: &Spans<'_>, now: Now) -> Vec<Reason> {
         reasons.push(reason(Rank::Held, sentence));
     }
     let absent = no_worker(run, TaskQueueType::Workflow, &run.info.task_queue, now);
-    if let Some(absent) = absent.filter(|_| run.task.is_none()) {
+    if let Some(absent) = absent.filter(|_| needs_worker_later) {
         reasons.push(reason(
             Rank::Later,
             html! { (absent) ", so the next step will wait too." },

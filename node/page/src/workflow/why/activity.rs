@@ -1,10 +1,10 @@
 //! Why a pending activity has not ended.
 
-use super::{Rank, Reason, bold, last_poll_of, no_worker, quoted, reason};
+use super::{Rank, Reason, bold, last_poll_of, no_worker, places, quoted, reason};
 use crate::payload;
 use crate::text;
 use crate::time::{self, Now};
-use crate::workflow::run::{Run, queue_of, type_of};
+use crate::workflow::run::{Run, is_queued, queue_of, type_of};
 use maud::{Markup, html};
 use std::collections::BTreeMap;
 use steadfast_proto::temporal::enums::v1::{PendingActivityState, TaskQueueType};
@@ -42,9 +42,8 @@ pub(super) fn reasons(run: &Run, now: Now) -> Vec<Reason> {
 
 /// Returns the beginning of a sentence, if the activity is in a queue that no worker polls.
 fn stranded(run: &Run, activity: &PendingActivityInfo, now: Now) -> Option<Markup> {
-    let is_queued = activity.state() == PendingActivityState::Scheduled
-        && time::instant(activity.next_attempt_schedule_time).is_none();
-    no_worker(run, TaskQueueType::Activity, queue_of(activity), now).filter(|_| is_queued)
+    let can_start = is_queued(activity) && places::full_queue(run, activity).is_none();
+    no_worker(run, TaskQueueType::Activity, queue_of(activity), now).filter(|_| can_start)
 }
 
 /// Returns the beginning of a sentence, if the activity runs although no worker polls its queue.
@@ -67,6 +66,7 @@ fn rank(run: &Run, activity: &PendingActivityInfo, now: Now) -> Rank {
         PendingActivityState::Paused | PendingActivityState::CancelRequested => Rank::Held,
         _ if activity.attempt > 1 => Rank::Failing,
         _ if silence(run, activity, now).is_some() => Rank::Held,
+        _ if places::full_queue(run, activity).is_some() => Rank::Waiting,
         _ => Rank::Working,
     }
 }
@@ -91,8 +91,13 @@ fn sentence(run: &Run, activity: &PendingActivityInfo, now: Now) -> Markup {
             "The activity " (name) " was asked to cancel, and learns of it with its next heartbeat"
         } @else if let Some(next_ms) = time::instant(activity.next_attempt_schedule_time) {
             (subject) " starts at " (now.at(next_ms))
+        } @else if let Some(full) = places::full_queue(run, activity) {
+            (subject) " waits for a place: " (full)
         } @else if activity.state() == PendingActivityState::Scheduled {
             (subject) " has waited for a free worker of the queue " (bold(queue_of(activity)))
+            @if let Some(places) = places::maybe_full_key(run, activity) {
+                ", or for a place of its fairness key, which has " (text::number(places)) ","
+            }
             " since " (queued)
             @if activity.last_failure.is_none() {
                 (last_poll_of(run, TaskQueueType::Activity, queue_of(activity), now))

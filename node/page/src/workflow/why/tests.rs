@@ -1,5 +1,6 @@
 //! Each case changes a run that waits for nothing, and names the sentences that follow.
 
+mod places;
 mod versions_and_calls;
 
 use super::*;

@@ -28,6 +28,10 @@ const RARE_PAGE: i32 = 1_000;
 const CUSTOMER: &str = "BenchCustomer";
 const PAGE: i32 = 100;
 const TRIES: usize = 20;
+/// The number of executions that a sort by a search attribute selects.
+const SORTED: u32 = 100_000;
+/// Spreads the calls beside a sort over all its phases.
+const BESIDE_PAUSE: Duration = Duration::from_millis(37);
 
 /// The results.
 #[derive(Debug, Clone, serde::Serialize)]
@@ -150,12 +154,15 @@ pub(super) async fn run(
     for query in queries {
         lists.push(measure(client, query, list).await?);
     }
+    let sorted = newest(client, executions).await?;
+    lists.extend(measure_sorts(client, &prefix, &sorted).await?);
     let mut counts = Vec::new();
     for query in [
         "GROUP BY ExecutionStatus".to_owned(),
         "WorkflowType = 'Type 3' AND ExecutionStatus = 'Terminated'".to_owned(),
         format!("{CUSTOMER} = 'customer 77'"),
         format!("StartTime > '{}'", middle(990)),
+        sorted,
     ] {
         counts.push(measure(client, query, count).await?);
     }
@@ -166,6 +173,76 @@ pub(super) async fn run(
         counts,
         rss_mib: usage::rss_mib(dev),
     })
+}
+
+/// Returns a condition for about [`SORTED`] executions, which is empty if there are no more.
+async fn newest(client: &RawClient, all: u32) -> Result<String, Failure> {
+    let query = format!("{RARE_QUERY} ORDER BY StartTime DESC");
+    let rare = page(client, query, RARE_PAGE).await?;
+    let first = rare.get((SORTED / RARE) as usize - 1);
+    let since = first.and_then(|it| it.start_time).filter(|_| all > SORTED);
+    Ok(since.map_or_else(String::new, |at| format!("StartTime >= '{at}'")))
+}
+
+/// Measures sorted lists. Then measures a read and a write, alone and beside a sort.
+async fn measure_sorts(
+    client: &RawClient,
+    prefix: &str,
+    selected: &str,
+) -> Result<Vec<ListTime>, Failure> {
+    let by_attribute = format!("{selected} ORDER BY {CUSTOMER}");
+    let mut times = Vec::new();
+    for query in [
+        "ORDER BY StartTime DESC",
+        "ORDER BY StartTime",
+        "ORDER BY CloseTime DESC",
+        "ORDER BY CloseTime",
+        &format!("{selected} ORDER BY WorkflowId"),
+        &by_attribute,
+    ] {
+        times.push(measure(client, query.trim().to_owned(), list).await?);
+    }
+    let sorting = async {
+        loop {
+            if let Err(failure) = list(client.clone(), by_attribute.clone()).await {
+                return failure;
+            }
+        }
+    };
+    times.extend(measure_other_calls(client, prefix, "alone").await?);
+    tokio::select! {
+        failure = sorting => return Err(failure),
+        beside = measure_other_calls(client, prefix, "beside a sort") => times.extend(beside?),
+    }
+    Ok(times)
+}
+
+async fn measure_other_calls(
+    client: &RawClient,
+    prefix: &str,
+    when: &str,
+) -> Result<[ListTime; 2], Failure> {
+    let read = |client, _| list(client, "WorkflowType = 'Type 3'".to_owned());
+    let write = |client, _| signal(client, format!("{prefix}-7"));
+    Ok([
+        measure_with_pauses(client, format!("a list, {when}"), BESIDE_PAUSE, read).await?,
+        measure_with_pauses(client, format!("a signal, {when}"), BESIDE_PAUSE, write).await?,
+    ])
+}
+
+async fn signal(client: RawClient, workflow_id: String) -> Result<usize, Failure> {
+    let mut request = wire::SignalWorkflowExecutionRequest {
+        namespace: client.namespace().to_owned(),
+        signal_name: "beside".to_owned(),
+        ..Default::default()
+    };
+    let execution = request.workflow_execution.get_or_insert_default();
+    execution.workflow_id = workflow_id;
+    let sent = client.call(CALL_LIMIT, |mut service| {
+        let request = request.clone();
+        async move { service.signal_workflow_execution(request).await }
+    });
+    sent.await.map(|_| 1).map_err(Failure::failed)
 }
 
 async fn start(client: &RawClient, prefix: &str, number: u32, ids: u32) -> Result<(), Failure> {
@@ -205,8 +282,20 @@ async fn measure<F: Future<Output = Result<usize, Failure>>>(
     query: String,
     call: impl Fn(RawClient, String) -> F,
 ) -> Result<ListTime, Failure> {
+    measure_with_pauses(client, query, Duration::ZERO, call).await
+}
+
+async fn measure_with_pauses<F: Future<Output = Result<usize, Failure>>>(
+    client: &RawClient,
+    query: String,
+    pause: Duration,
+    call: impl Fn(RawClient, String) -> F,
+) -> Result<ListTime, Failure> {
     let (mut times, mut found) = (Vec::new(), 0);
     for _ in 0..TRIES {
+        if !pause.is_zero() {
+            tokio::time::sleep(pause).await;
+        }
         let begun = Instant::now();
         found = call(client.clone(), query.clone()).await?;
         times.push(begun.elapsed().as_secs_f64() * 1_000.0);

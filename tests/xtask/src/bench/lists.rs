@@ -13,6 +13,8 @@ use steadfast_test_nodes::cpu_ms;
 const EXECUTIONS: u64 = 3_000_000;
 /// Limit of the median time of a page, in milliseconds.
 const P50_MS_MAX: f64 = 10.0;
+/// The same for a sorted page.
+const SORTED_P50_MS_MAX: f64 = 500.0;
 /// Limit of the CPU of a workflow, relative to the empty cluster.
 const CPU_FACTOR_MAX: f64 = 1.2;
 const TURNS: usize = 5;
@@ -89,9 +91,15 @@ pub(crate) fn run(nodes: u32, executions: Option<u64>, keep: Option<&Path>) -> R
 
 /// Returns the limits that the lists and the ratio of the CPU break.
 fn missed(lists: &Value, factor: f64) -> Vec<String> {
-    let is_slow = |list: &&Value| list["p50_ms"].as_f64().is_none_or(|p50| p50 > P50_MS_MAX);
-    let slow = lists.as_array().into_iter().flatten().filter(is_slow);
-    let slow = slow.map(|list| format!("{} takes more than {P50_MS_MAX} ms", list["query"]));
+    let slow = lists.as_array().into_iter().flatten().filter_map(|list| {
+        let query = list["query"].as_str().unwrap_or_default();
+        let most = match query.contains("ORDER BY") {
+            true => SORTED_P50_MS_MAX,
+            false => P50_MS_MAX,
+        };
+        let is_slow = list["p50_ms"].as_f64().is_none_or(|p50| p50 > most);
+        is_slow.then(|| format!("{query} takes more than {most} ms"))
+    });
     let costly = format!("the ratio of the CPU is above {CPU_FACTOR_MAX}");
     slow.chain((factor > CPU_FACTOR_MAX).then_some(costly))
         .collect()
@@ -126,7 +134,8 @@ fn cpu_of(cluster: &Cluster) -> Result<u64, String> {
 /// Returns the row of a list or a count.
 fn row(measured: &Value) -> String {
     let time = |name: &str| measured[name].as_f64().unwrap_or(f64::MAX);
-    let query = measured["query"].as_str().unwrap_or_default();
+    let query = measured["query"].as_str().filter(|it| !it.is_empty());
+    let query = query.unwrap_or("(all)");
     // The random beginning of a workflow id would look like a commit in the manual.
     let id = query.strip_prefix("WorkflowId = '");
     let query = match id.and_then(|id| id.rsplit_once('-')) {

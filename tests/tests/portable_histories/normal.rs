@@ -35,15 +35,6 @@ const IGNORED_ATTRIBUTES: &[(&str, &str)] = &[
         "buildId",
         "the worker's own, by default a digest of its code; ours sends none by itself",
     ),
-    (
-        "requestCancelExternalWorkflowExecutionInitiatedEventAttributes.workflowExecution.runId",
-        "of a child: its first run with Temporal's core, none with the Go SDK and ours, since the \
-         child may have gone on as a new run",
-    ),
-    (
-        "externalWorkflowExecutionCancelRequestedEventAttributes.workflowExecution.runId",
-        "the same",
-    ),
     ("namespaceId", "random"),
     ("parentWorkflowNamespaceId", "random"),
     ("stackTrace", "in the words of the language"),

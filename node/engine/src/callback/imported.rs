@@ -3,8 +3,9 @@
 use super::{BYTES_MAX, COUNT_MAX, Callbacks, all, call_of};
 use crate::import::{invalid, time};
 use crate::outgoing::{self, CallKind};
-use crate::reply::Stop;
-use crate::tables::{Callback, CallbackState, DueKind};
+use crate::reply::{Fault, Stop};
+use crate::tables::keys::update_key;
+use crate::tables::{Callback, CallbackState, DueKind, KEY_BYTES_MAX};
 use prost::Message;
 use std::collections::BTreeMap;
 use steadfast_proto::temporal::callback::v1::CallbackInfo;
@@ -48,11 +49,10 @@ impl Callbacks<'_, '_> {
                 .get_mut(&name(callback.update_id, Some(&callback.target)))
                 .and_then(Vec::pop);
         }
-        let of_run = unknown
-            .iter()
-            .filter(|((update_id, _), _)| update_id.is_none());
-        for info in of_run.flat_map(|(_, infos)| infos) {
-            self.add(&info.request_id, info.callback.as_slice());
+        for ((update_id, _), infos) in &unknown {
+            for info in infos {
+                self.add_unrecorded(update_id.as_deref(), info, end)?;
+            }
         }
         if self.totals.count > COUNT_MAX || self.totals.bytes > BYTES_MAX {
             return Err(invalid("it has more callbacks than an execution can have"));
@@ -91,6 +91,29 @@ impl Callbacks<'_, '_> {
                 }
                 None => self.remove(&callback),
             }
+        }
+        Ok(())
+    }
+
+    /// Adds a described callback that no event has.
+    fn add_unrecorded(
+        &mut self,
+        update_id: Option<&str>,
+        info: &CallbackInfo,
+        end: End,
+    ) -> Result<(), Fault> {
+        let Some(update_id) = update_id else {
+            self.add(&info.request_id, info.callback.as_slice());
+            return Ok(());
+        };
+        // Without a record of the update, the call would have no outcome to report.
+        if let Some(target) = info.callback.as_ref().filter(|_| end != End::Open)
+            && update_id.len() <= KEY_BYTES_MAX
+            && self.set.get(&update_key(self.run, update_id))?.is_some()
+        {
+            let mut callback = self.create(&info.request_id, target);
+            callback.update_id = Some(update_id.to_owned());
+            self.schedule(callback);
         }
         Ok(())
     }

@@ -1,5 +1,6 @@
 //! Callbacks, links and pauses at their limits.
 
+use crate::workflows::requests::{setting, update};
 use crate::workflows::story::{command, complete_workflow, seconds, start_request};
 use crate::workflows::world::World;
 use prost::Message;
@@ -8,16 +9,21 @@ use steadfast_engine::proto::Proto;
 use steadfast_engine::read::describe::workflow_execution;
 use steadfast_engine::tables::Record;
 use steadfast_engine::{ENGINE_VERSION, Mutation, Refusal, Reply, outgoing};
+use steadfast_proto::temporal::command::v1::ProtocolMessageCommandAttributes;
 use steadfast_proto::temporal::command::v1::ScheduleActivityTaskCommandAttributes;
 use steadfast_proto::temporal::command::v1::command::Attributes;
 use steadfast_proto::temporal::common::v1::callback::{Nexus, Variant};
 use steadfast_proto::temporal::common::v1::{self as common, ActivityType, Callback, Link, link};
 use steadfast_proto::temporal::enums::v1::{
-    ActivityIdConflictPolicy, CallbackState, CommandType, WorkflowIdConflictPolicy,
+    ActivityIdConflictPolicy, CallbackState, CommandType, EventType, WorkflowIdConflictPolicy,
 };
+use steadfast_proto::temporal::protocol::v1 as protocol;
 use steadfast_proto::temporal::taskqueue::v1::TaskQueue;
+use steadfast_proto::temporal::update::v1::Acceptance;
 use steadfast_proto::temporal::workflow::v1::OnConflictOptions;
-use steadfast_proto::temporal::workflowservice::v1::StartActivityExecutionRequest;
+use steadfast_proto::temporal::workflowservice::v1::{
+    RespondWorkflowTaskCompletedRequest, StartActivityExecutionRequest,
+};
 
 /// Returns a callback with this many encoded bytes, 200 to 16,000.
 fn callback(bytes: usize) -> Callback {
@@ -81,6 +87,53 @@ fn the_most_callbacks_follow_a_chain_and_are_all_scheduled_by_one_close() {
     let scheduled = shown.filter(|it| it.state() == CallbackState::Scheduled);
     assert_eq!(scheduled.count(), 2_000);
     assert!(described.encoded_len() < 3 * 1024 * 1024);
+}
+
+#[test]
+fn a_copy_has_the_callback_of_an_update_whose_event_the_close_has_dropped() {
+    let mut world = World::new();
+    let switch = setting("history.enableUpdateCallbacks", true);
+    world.call(switch).unwrap();
+    world.start();
+    world.call(update(1, 1)).unwrap();
+    let Mutation::UpdateWorkflowExecution(mut again) = update(1, 1) else {
+        unreachable!()
+    };
+    let request = again.request.as_mut().unwrap();
+    (request.request_id, request.completion_callbacks) = ("r".into(), vec![callback(200)]);
+    world
+        .call(Mutation::UpdateWorkflowExecution(again))
+        .unwrap();
+    let task = world.task("q");
+    let acceptance = Acceptance {
+        accepted_request_message_id: "request".into(),
+        accepted_request_sequencing_event_id: 2,
+        ..Acceptance::default()
+    };
+    let mut answer = RespondWorkflowTaskCompletedRequest::default();
+    answer.messages.push(protocol::Message {
+        id: "accept".into(),
+        protocol_instance_id: "1".into(),
+        body: Some(prost_types::Any::from_msg(&acceptance).unwrap()),
+        ..Default::default()
+    });
+    let message_id = "accept".into();
+    let accept = ProtocolMessageCommandAttributes { message_id };
+    let accept = Attributes::ProtocolMessageCommandAttributes(accept);
+    let accept = command(CommandType::ProtocolMessage, accept);
+    answer.commands = vec![accept, complete_workflow()];
+    world.complete_with(&task.token, answer).unwrap();
+    assert_eq!(
+        world.count("main", EventType::WorkflowExecutionOptionsUpdated),
+        0
+    );
+    let copy = World::copy_of(&world);
+    let callbacks = |world: &World| {
+        let described = workflow_execution(&world.memory, &world.newest("main"), String::new());
+        described.unwrap().callbacks
+    };
+    assert_eq!(callbacks(&world).len(), 1);
+    assert_eq!(callbacks(&copy), callbacks(&world));
 }
 
 #[test]

@@ -177,10 +177,11 @@ impl<'set, 'tables> ActivityExecution<'set, 'tables> {
             let (set, run) = (&mut *self.set, &self.run.run);
             Callbacks { set, run, totals }.schedule_at_end()?;
         }
+        retention::begin_activity(self.set, &self.run.run, self.run.status, activity)?;
         let key = keys::activity_key(&self.run.run, ONLY_ACTIVITY);
         let record = Record::Activity(Box::new(activity.clone()));
         self.set.put(key, record);
-        retention::begin(self.set, &self.run.run)
+        Ok(())
     }
 
     /// Ends the change: writes the run, and its row in the list when the status has changed.
@@ -239,15 +240,15 @@ impl<'set, 'tables> ActivityExecution<'set, 'tables> {
         let row = keys::visibility_key(reference, started_at, run.closed_at);
         quarantine::end_by_deletion(self.set, reference, &run.quarantined);
         visibility::delete_row(self.set, row, &run.search_attributes)?;
+        if let Some(closed_at) = run.closed_at {
+            retention::withdraw(self.set, reference, closed_at)?;
+        }
         // A quarantined activity may lack its attempts.
         if let Some(attempts) = activity::load(&self, ONLY_ACTIVITY)? {
             callback::deletion::delete_all(self.set, reference, attempts.added.callbacks)?;
             large_part::delete_holder(self.set, reference, &*attempts);
         }
         self.set.delete(keys::run_key(reference));
-        if let Some(closed_at) = run.closed_at {
-            retention::withdraw(self.set, reference, closed_at)?;
-        }
         crate::import::place::forget(self.set, reference, &run.run_id)?;
         let run = reference.clone();
         let closed = true;

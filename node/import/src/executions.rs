@@ -60,6 +60,14 @@ impl Named {
         }
     }
 
+    /// Names the current run of the same id.
+    pub(crate) fn current(&self) -> Self {
+        Self {
+            run_id: String::new(),
+            ..self.clone()
+        }
+    }
+
     pub(crate) fn execution(&self) -> WorkflowExecution {
         WorkflowExecution {
             workflow_id: self.id.clone(),

@@ -1,6 +1,7 @@
 //! Copies a standalone activity or Nexus operation. Its description is all that it has.
 
 use crate::executions::{Named, Visited};
+use crate::hidden::Access;
 use crate::pass::{MOVED_ON, Mode, Pass};
 use crate::queue;
 use crate::server::{Error, Server, found};
@@ -163,6 +164,19 @@ impl Described {
     }
 }
 
+/// Returns whether a Steadfast source finds a closed activity only by its run id.
+async fn is_replaced(pass: &Pass<'_>, run: &Named, original: &Described) -> Result<bool, Error> {
+    let Described::Activity(described) = original else {
+        return Ok(false);
+    };
+    let closed_at = described.info.as_ref().and_then(|it| time(it.close_time));
+    if pass.access != Access::Steadfast || closed_at.is_none() {
+        return Ok(false);
+    }
+    let current = Described::read(pass.source, &run.current()).await?;
+    Ok(!matches!(current, Some(Described::Activity(current)) if current.run_id == run.run_id))
+}
+
 pub(crate) async fn visit(
     pass: &Pass<'_>,
     run: &Named,
@@ -203,10 +217,9 @@ pub(crate) async fn visit(
             }
         }
     }
-    let outcome = pass
-        .target
-        .import_run(run.request(fingerprint, step))
-        .await?;
+    let mut request = run.request(fingerprint, step);
+    request.is_replaced = is_replaced(pass, run, &original).await?;
+    let outcome = pass.target.import_run(request).await?;
     match Described::read(pass.target, run)
         .await?
         .filter(|_| outcome != ImportOutcome::Outdated)

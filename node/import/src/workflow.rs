@@ -195,6 +195,16 @@ async fn copy_own_progress(
     copy(pass, run, original, findings).await
 }
 
+/// Returns whether the source finds a closed run only by its run id. In Temporal, a newer run never
+/// expires first, so the order of the copies says enough.
+async fn is_replaced(pass: &Pass<'_>, run: &Named) -> Result<bool, Error> {
+    if pass.access != Access::Steadfast {
+        return Ok(false);
+    }
+    let current = Described::read(pass.source, &run.current()).await?;
+    Ok(current.is_none_or(|current| current.info.execution != Some(run.execution())))
+}
+
 async fn copy(
     pass: &Pass<'_>,
     run: &Named,
@@ -207,6 +217,7 @@ async fn copy(
     }
     let mut events = Reader::new(pass.source, run, &original.info);
     let mut upload = Upload::new(pass.target, run, original.fingerprint, false);
+    upload.is_replaced = !original.is_open() && is_replaced(pass, run).await?;
     let closed_at = compare::time(original.info.close_time);
     let may_get_repeats = closed_at.is_none_or(|at| at.after(REPEATS_END) > (pass.options.now)());
     let mut needs_hidden = original.has_started_task();

@@ -10,6 +10,7 @@ use crate::id::{ExecutionKind, NamespaceNumber, RunRef, uuid_bytes};
 use crate::mutation::delete_workflow_execution::delete_first_slice;
 use crate::read::target::{imported_run, locate, runs_below};
 use crate::reply::{Fault, Stop};
+use crate::rules::Rule;
 use crate::tables::{DueKind, ImportedRun, Key, Record, WriteSet, keys};
 use crate::time::{Span, Timestamp};
 use crate::{deployment, nexus_execution, schedule};
@@ -155,8 +156,11 @@ pub(super) fn record(
     target: &Target<'_>,
     run: &RunRef,
     life: Life,
-) -> ImportOutcome {
-    let (request, retention) = (target.request, target.namespace.retention);
+) -> Result<ImportOutcome, Stop> {
+    let (request, mut retention) = (target.request, target.namespace.retention);
+    if life.closed_at.is_some() && set.follows(Rule::RetentionByStatus) {
+        retention = crate::retention::of_copy(set, run, retention, request.is_replaced)?;
+    }
     // Somebody who brings an old file wants to look at it.
     let deletion_at = life.closed_at.map(|closed_at| match request.from_file {
         true => set.now.after(retention),
@@ -176,7 +180,7 @@ pub(super) fn record(
     if !request.from_file {
         hold::hold_changes(set, run.number);
     }
-    ImportOutcome::Done
+    Ok(ImportOutcome::Done)
 }
 
 fn key_of(run: &RunRef, run_id: &str) -> Option<Key> {
@@ -210,7 +214,11 @@ pub(super) fn remove(
 ) -> Result<(), Fault> {
     let (request, namespace) = (target.request, target.namespace.number);
     match locate(set, kind, namespace, &request.id, &request.run_id)? {
-        Some((copy, _)) => discard(set, &copy),
+        Some((copy, _)) => {
+            // Mostly the original has expired, and then the source has marked the run before it.
+            crate::retention::expire(set, &copy)?;
+            discard(set, &copy)
+        }
         None => Ok(()),
     }
 }

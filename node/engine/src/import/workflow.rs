@@ -79,5 +79,5 @@ pub(super) fn copy(
     if request.from_file && life.closed_at.is_none() {
         imported::pause(set, &run)?;
     }
-    Ok(place::record(set, target, &run, life))
+    place::record(set, target, &run, life)
 }

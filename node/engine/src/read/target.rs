@@ -196,7 +196,7 @@ pub(crate) fn imported_run(tables: &dyn Tables, key: &[u8]) -> Result<Option<Imp
     }
 }
 
-/// The newest run of a workflow id.
+/// The newest run of a workflow id, unless a still newer one has expired.
 pub fn current_run(
     tables: &dyn Tables,
     namespace: NamespaceNumber,
@@ -205,7 +205,7 @@ pub fn current_run(
     let newest_first = runs(tables, ExecutionKind::Workflow, namespace, workflow_id);
     for (index, reference) in newest_first.enumerate() {
         if let Some(found) = run(tables, &reference?)? {
-            return Ok(Some(found));
+            return Ok((!found.added.is_replaced).then_some(found));
         }
         if index + 1 == SKIPPED_RUNS_MAX && !meta(tables)?.follows(Rule::CurrentRunBehindDeleted) {
             break;

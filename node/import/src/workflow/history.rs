@@ -123,6 +123,7 @@ pub(crate) struct Upload<'a> {
     run: &'a Named,
     fingerprint: u64,
     from_file: bool,
+    pub(crate) is_replaced: bool,
     parts: u32,
     events: Vec<u8>,
     count: usize,
@@ -140,6 +141,7 @@ impl<'a> Upload<'a> {
             run,
             fingerprint,
             from_file,
+            is_replaced: false,
             parts: 0,
             events: Vec::new(),
             count: 0,
@@ -198,6 +200,7 @@ impl<'a> Upload<'a> {
         self.target
             .import_run(ImportRequest {
                 from_file: self.from_file,
+                is_replaced: self.is_replaced,
                 ..self.run.request(self.fingerprint, step)
             })
             .await

@@ -17,7 +17,7 @@
 mod call;
 mod token;
 
-pub use call::{Call, CallOutcome, CallRequest, Completion, CompletionOutcome, Target};
+pub use call::{Call, CallOutcome, CallRequest, Completion, CompletionOutcome, SignedPost, Target};
 pub use token::{CALLBACK_TOKEN_HEADER, CallbackToken, SYSTEM_CALLBACK_URL};
 
 use crate::effect::Effect;

@@ -2,7 +2,7 @@
 
 use crate::dial::{Stream, connect_socket, public_config, server_name};
 use bytes::Bytes;
-use http::{Request, Response};
+use http::{Request, Response, StatusCode};
 use http_body_util::{BodyExt, Full, LengthLimitError, Limited};
 use hyper::client::conn::http1;
 use hyper_util::rt::TokioIo;
@@ -36,6 +36,25 @@ pub async fn post(
     request: Request<Bytes>,
     body_bytes_max: usize,
 ) -> Result<Response<Bytes>, PostError> {
+    send(address, is_tls, request, Some(body_bytes_max)).await
+}
+
+/// As [`post`], but does not wait for the body of the answer.
+pub async fn post_for_status(
+    address: &str,
+    is_tls: bool,
+    request: Request<Bytes>,
+) -> Result<StatusCode, PostError> {
+    Ok(send(address, is_tls, request, None).await?.status())
+}
+
+/// Without a limit for the body, the answer has an empty one.
+async fn send(
+    address: &str,
+    is_tls: bool,
+    request: Request<Bytes>,
+    body_bytes_max: Option<usize>,
+) -> Result<Response<Bytes>, PostError> {
     let socket = connect_socket(address).await.map_err(failed)?;
     let stream: Stream = match is_tls {
         true => {
@@ -58,6 +77,9 @@ pub async fn post(
         headers.insert(http::header::CONTENT_LENGTH, length.into());
         let answer = sender.send_request(request).await.map_err(failed)?;
         let (head, body) = answer.into_parts();
+        let Some(body_bytes_max) = body_bytes_max else {
+            return Ok(Response::from_parts(head, Bytes::new()));
+        };
         match Limited::new(body, body_bytes_max).collect().await {
             Ok(body) => Ok(Response::from_parts(head, body.to_bytes())),
             Err(error) if error.is::<LengthLimitError>() => Err(PostError::TooLarge),
@@ -104,7 +126,7 @@ mod tests {
     #[tokio::test]
     async fn a_head_with_one_byte_too_many_fails_the_request() {
         let full = answer_with(HEAD_BYTES_MAX).await.unwrap();
-        assert_eq!(full.status(), http::StatusCode::OK);
+        assert_eq!(full.status(), StatusCode::OK);
         let error = answer_with(HEAD_BYTES_MAX + 1).await.unwrap_err();
         assert!(error.to_string().contains("head is too large"), "{error}");
     }

@@ -6,12 +6,13 @@ use crate::completion::Completion;
 use crate::failure::call_error;
 use crate::message::{Message, REQUEST_TIMEOUT};
 use crate::{escape, request};
+use bytes::Bytes;
 use http::HeaderValue;
-use http::header::{HOST, USER_AGENT};
+use http::header::{CONTENT_TYPE, HOST, USER_AGENT};
 use std::collections::BTreeMap;
 use std::time::Duration;
 use steadfast_gateway::Room;
-use steadfast_net::http_post::{PostError, post};
+use steadfast_net::http_post::{PostError, post, post_for_status};
 use steadfast_proto::temporal::failure::v1::Failure;
 use steadfast_proto::temporal::nexus::v1::request::Variant;
 use steadfast_proto::temporal::nexus::v1::{CancelOperationResponse, Request, Response, response};
@@ -104,6 +105,31 @@ impl Client {
         let bytes = answer.message.body.len();
         let read = self.room.convert(bytes, move || read(&answer)).await;
         read.map_err(|status| call_error(status.message(), true))
+    }
+}
+
+/// Posts JSON that is no message of Nexus. Only the status of the answer counts, so its body is not read.
+pub async fn post_json(
+    address: &Address,
+    headers: &[(&'static str, String)],
+    body: Bytes,
+    limit: Duration,
+) -> Result<(), String> {
+    let mut request = http::Request::post(address.target(&[], &[]))
+        .header(HOST, address.authority())
+        .header(USER_AGENT, "steadfast")
+        .header(CONTENT_TYPE, "application/json");
+    for (name, value) in headers {
+        request = request.header(*name, value);
+    }
+    let request = request.body(body).map_err(|error| error.to_string())?;
+    let socket = address.socket();
+    let sent = post_for_status(&socket, address.is_tls(), request);
+    match tokio::time::timeout(limit, Box::pin(sent)).await {
+        Ok(Ok(status)) if status.is_success() => Ok(()),
+        Ok(Ok(status)) => Err(format!("the receiver answered {status}")),
+        Ok(Err(error)) => Err(error.to_string()),
+        Err(_) => Err("request timed out".to_owned()),
     }
 }
 

@@ -29,6 +29,8 @@ pub struct Security {
     pub http_allowed_hosts: Vec<String>,
     /// Switches the web page and the HTTP API off.
     pub http_monitoring_only: bool,
+    /// Without them, the node sends no notification.
+    pub notification_secrets: Option<crate::notification::Secrets>,
 }
 
 impl Security {

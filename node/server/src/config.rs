@@ -304,6 +304,11 @@ pub fn dynamic_config_value(text: &str) -> Result<(String, String), String> {
     serde_json::from_str::<serde_json::Value>(value)
         .map_err(|error| format!("the value is not JSON: {error}"))?;
     steadfast_engine::limits::check_value(key, value)?;
+    // The bootstrap stores any value. Temporal's keys were released without this check.
+    if key.to_ascii_lowercase().starts_with("steadfast.") {
+        let (_, problems) = steadfast_engine::limits::usable(key, value);
+        problems.into_iter().next().map_or(Ok(()), Err)?;
+    }
     Ok((key.to_string(), value.to_string()))
 }
 

@@ -2,6 +2,7 @@
 //! values into the replicated state.
 
 use crate::config::{self, ConfigError};
+use crate::notification::find_obstacle;
 use crate::shard::{Class, Shard};
 use serde_json::Value;
 use std::collections::BTreeMap;
@@ -97,12 +98,21 @@ impl ConfigFile {
             return true;
         }
         drop(view);
+        let loaded = values.clone();
         let values = values.into_iter().collect();
         match shard
             .propose(Class::Drains, Mutation::LoadConfigFile { values })
             .await
         {
-            Ok(Ok(_)) => tracing::info!("the values of {file} are in force"),
+            Ok(Ok(_)) => {
+                tracing::info!("the values of {file} are in force");
+                // Such a rule is not refused, because that would lose its notifications.
+                let obstacle =
+                    |(key, json): (&String, &String)| find_obstacle(shard, key, json).ok()?;
+                if let Some(why) = loaded.iter().find_map(obstacle) {
+                    tracing::error!("{file}: {why}; until then, the notifications wait");
+                }
+            }
             Ok(Err(refusal)) => tracing::error!("the values of {file} are refused: {refusal}"),
             Err(_) => return false,
         }

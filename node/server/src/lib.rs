@@ -17,6 +17,7 @@ pub mod http;
 pub mod leader;
 mod limiter;
 pub mod node;
+pub mod notification;
 pub mod open_files;
 mod readers;
 pub mod restore;

@@ -300,6 +300,9 @@ impl Node {
             engine_version,
         };
         let (shard, machine, loops) = Shard::new(parts);
+        if let Some(secrets) = &security.notification_secrets {
+            secrets.give_to(&shard);
+        }
         let watchdog = shard.watchdog().clone();
         if healed != Healed::Nothing {
             let now = environment.clock.wall().to_proto().seconds.unsigned_abs();

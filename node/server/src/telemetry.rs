@@ -74,6 +74,10 @@ pub struct Telemetry {
     pub outgoing_calls: Counter,
     /// Those of them that have failed.
     pub outgoing_call_errors: Counter,
+    pub(crate) notifications_sent: Counter,
+    /// Attempts that a retry follows.
+    pub(crate) notifications_failed: Counter,
+    pub(crate) notifications_dropped: Counter,
     /// Claims proposed for waiting polls.
     pub claims: Counter,
     /// Reservations sent with proposals.
@@ -156,7 +160,7 @@ impl Telemetry {
 
     /// Writes all counters into a page.
     pub fn render(&self, page: &mut Page) {
-        let counters: [(&str, &Counter); 17] = [
+        let counters = [
             ("leader_changes_total", &self.leader_changes),
             ("proposals_total", &self.proposals),
             ("entries_total", &self.entries),
@@ -168,6 +172,9 @@ impl Telemetry {
             ("polls_empty_total", &self.polls_empty),
             ("outgoing_calls_total", &self.outgoing_calls),
             ("outgoing_call_errors_total", &self.outgoing_call_errors),
+            ("notifications_sent_total", &self.notifications_sent),
+            ("notifications_failed_total", &self.notifications_failed),
+            ("notifications_dropped_total", &self.notifications_dropped),
             ("claims_total", &self.claims),
             ("reservations_total", &self.reservations),
             ("tasks_returned_total", &self.returned),

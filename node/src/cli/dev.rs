@@ -65,6 +65,9 @@ pub(crate) struct MoreArgs {
     /// Read Temporal's dynamic configuration from this YAML file, also when it changes
     #[arg(long, env = "STEADFAST_DYNAMIC_CONFIG_FILE", value_name = "FILE")]
     dynamic_config_file: Option<PathBuf>,
+    /// Sign notifications with each line of this file: whsec_ and a secret in Base64
+    #[arg(long, env = "STEADFAST_NOTIFICATION_SECRET_FILE", value_name = "FILE")]
+    notification_secret_file: Option<PathBuf>,
     #[command(flatten)]
     secure: SecureArgs,
 }
@@ -75,7 +78,9 @@ impl MoreArgs {
         let memory = self.memory_mib.map(|mib| format!("--memory-mib={mib}"));
         let config = self.dynamic_config_file.iter();
         let config = config.map(|file| format!("--dynamic-config-file={}", file.display()));
-        config.chain(memory).collect()
+        let secrets = self.notification_secret_file.iter();
+        let secrets = secrets.map(|file| format!("--notification-secret-file={}", file.display()));
+        config.chain(secrets).chain(memory).collect()
     }
 }
 

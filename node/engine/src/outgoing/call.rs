@@ -43,6 +43,18 @@ pub enum CallRequest {
     /// the capabilities and the scheduled time.
     Nexus(Request),
     Completion(Completion),
+    /// Only the way out of the node is shared with the other calls; see [`crate::notification`].
+    Notification(SignedPost),
+}
+
+/// A request of the Standard Webhooks specification: its three headers, and its JSON.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct SignedPost {
+    pub id: String,
+    /// The time of the attempt, in seconds since 1970.
+    pub timestamp: i64,
+    pub signature: String,
+    pub body: bytes::Bytes,
 }
 
 /// The end of an asynchronous operation, as its handler reports it.

@@ -4,6 +4,7 @@
 use crate::model::walk::Walk;
 use steadfast_engine::id::{ExecutionKind, NamespaceNumber};
 use steadfast_engine::mutation::ExecutionTarget;
+use steadfast_engine::notification::ENDED_MAX;
 use steadfast_engine::outgoing::{self, CallOutcome};
 use steadfast_engine::proto::Proto;
 use steadfast_engine::tables::{DueKind, VisibilityRow, keys};
@@ -61,6 +62,9 @@ impl Walk {
     fn next_duty(&mut self, since: steadfast_engine::Timestamp) -> Option<Mutation> {
         if let Some(message) = resume::outbox(&self.memory, None, 1).unwrap().pop() {
             return Some(Mutation::DeliverMessage(message));
+        }
+        if let Some(ended) = self.end_notifications(ENDED_MAX) {
+            return Some(ended);
         }
         let ready = self
             .memory

@@ -2,6 +2,7 @@
 //! mutation, and logs it as bytes.
 
 use crate::model::counts::Counts;
+use crate::model::ends;
 use crate::model::memory::Memory;
 use crate::model::owed::OwedCalls;
 use bytes::Bytes;
@@ -170,7 +171,10 @@ impl Walk {
         }
         let touched: Vec<_> = changes.keys().cloned().collect();
         self.owed.note(&self.memory, mutation, &changes);
+        ends::check_notifications(&self.memory, mutation, &changes);
+        let check_expiry = ends::check_expiry(&self.memory, mutation);
         self.memory.merge(changes);
+        check_expiry(&self.memory);
         self.is_strict &= self.step == 1
             || meta(&self.memory)
                 .unwrap()

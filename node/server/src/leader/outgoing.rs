@@ -10,6 +10,8 @@ pub(crate) mod http;
 mod lanes;
 mod outcome;
 
+pub(super) use attempt::request_timeout;
+
 use super::Leader;
 use crate::shard::{Core, Office, Shard};
 use attempt::Next;
@@ -244,6 +246,7 @@ fn next_call(
 fn bytes_of(call: &Call) -> usize {
     match &call.request {
         CallRequest::Nexus(request) => request.encoded_len(),
+        CallRequest::Notification(post) => post.body.len(),
         CallRequest::Completion(completion) => match &completion.outcome {
             CompletionOutcome::Succeeded(result) => {
                 result.as_ref().map_or(0, |it| it.encoded_len())

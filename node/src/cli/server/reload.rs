@@ -1,4 +1,4 @@
-//! Reads a node's files again: certificates, admin keys, keys of JWTs and dynamic configuration.
+//! Reads a node's files again: certificates, keys, secrets and dynamic configuration.
 //! It polls, because Kubernetes replaces a link, which a watch of the file would not see.
 
 use std::collections::BTreeMap;
@@ -22,7 +22,8 @@ pub(super) struct Files {
 
 impl Files {
     pub(super) fn are_none(&self) -> bool {
-        self.security.tls.is_none() && self.config.is_none()
+        let security = &self.security;
+        security.tls.is_none() && security.notification_secrets.is_none() && self.config.is_none()
     }
 
     pub(super) fn warn_of_certificates(&self) {
@@ -75,6 +76,8 @@ impl Files {
         }
         let config = self.config.as_ref();
         results.extend(config.map(|config| ("dynamic_config", text(config.reload()))));
+        let secrets = self.security.notification_secrets.as_ref();
+        results.extend(secrets.map(|secrets| ("notification_secret", text(secrets.reload()))));
         if let Some(access) = &self.security.access {
             let keys = access.admin_keys.as_ref();
             results.extend(keys.map(|keys| ("admin_key", text(keys.reload()))));

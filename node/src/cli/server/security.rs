@@ -8,6 +8,7 @@ use steadfast_net::{ClientAuth, KeyFiles, Plaintext, Tls, TlsFiles};
 use steadfast_raft::Watchdog;
 use steadfast_server::access::api_key::AdminKeys;
 use steadfast_server::access::{Access, Audit, Jwt, JwtOptions, KeySource, Security};
+use steadfast_server::notification::Secrets;
 
 /// Whether clients need a certificate.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, clap::ValueEnum)]
@@ -100,6 +101,9 @@ pub(super) struct SecurityArgs {
     /// Read each permission with this regular expression, which has the groups `namespace` and `role`
     #[arg(long, env = "STEADFAST_JWT_PERMISSIONS_REGEX", value_name = "REGEX", value_parser = regex)]
     jwt_permissions_regex: Option<Regex>,
+    /// Sign notifications with each line of this file: whsec_ and a secret in Base64
+    #[arg(long, env = "STEADFAST_NOTIFICATION_SECRET_FILE", value_name = "FILE")]
+    notification_secret_file: Option<PathBuf>,
     /// Append a line of JSON to this file for each change and each refused call; - for standard output
     #[arg(long, env = "STEADFAST_AUDIT_LOG", value_name = "FILE")]
     audit_log: Option<PathBuf>,
@@ -145,6 +149,8 @@ impl SecurityArgs {
         (security.tls, security.access, security.audit) = (tls, access, audit);
         security.http_allowed_hosts = self.http_allowed_hosts.clone();
         security.http_monitoring_only = self.http_monitoring_only;
+        let secrets = self.notification_secret_file.as_deref().map(Secrets::load);
+        security.notification_secrets = secrets.transpose()?;
         Ok(security)
     }
 

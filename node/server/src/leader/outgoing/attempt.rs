@@ -85,19 +85,9 @@ fn read(tables: &dyn Tables, ready: &ReadyCall, now: Timestamp) -> Result<Next, 
             start.links.extend(link::all_to_nexus(&call.links));
         }
     }
-    let key = match ready.call.kind {
-        CallKind::StartOperation | CallKind::CancelOperation => {
-            "component.nexusoperations.request.timeout"
-        }
-        CallKind::Callback => "component.callbacks.request.timeout",
-    };
     let caller = namespace::by_number(tables, ready.call.run.namespace)?;
-    let limit = namespace::span_setting(tables, key, caller.as_ref().map_or("", |it| &it.name))?;
-    let duration = |span: Span| {
-        let span = span.clamp(REQUEST_TIMEOUTS.0, REQUEST_TIMEOUTS.1);
-        Duration::from_nanos(span.0.unsigned_abs())
-    };
-    let limit = duration(limit.unwrap_or(REQUEST_TIMEOUT));
+    let caller = caller.as_ref().map_or("", |it| &it.name);
+    let limit = request_timeout(tables, ready.call.kind, caller)?;
     let left = call.deadline.map(|deadline| duration(deadline.since(now)));
     Ok(Next::Call {
         call: Box::new(call),
@@ -105,6 +95,27 @@ fn read(tables: &dyn Tables, ready: &ReadyCall, now: Timestamp) -> Result<Next, 
         // A task waits for a worker first, and then for the answer.
         deadline: Instant::now() + left.unwrap_or(2 * limit),
     })
+}
+
+/// Returns the time limit of a request of the namespace with this name.
+pub(in crate::leader) fn request_timeout(
+    tables: &dyn Tables,
+    kind: CallKind,
+    caller: &str,
+) -> Result<Duration, Fault> {
+    let key = match kind {
+        CallKind::StartOperation | CallKind::CancelOperation => {
+            "component.nexusoperations.request.timeout"
+        }
+        CallKind::Callback => "component.callbacks.request.timeout",
+    };
+    let limit = namespace::span_setting(tables, key, caller)?;
+    Ok(duration(limit.unwrap_or(REQUEST_TIMEOUT)))
+}
+
+fn duration(span: Span) -> Duration {
+    let span = span.clamp(REQUEST_TIMEOUTS.0, REQUEST_TIMEOUTS.1);
+    Duration::from_nanos(span.0.unsigned_abs())
 }
 
 /// Makes a call and records its outcome. Without an outcome, the call stays ready.
@@ -183,9 +194,10 @@ impl Attempt<'_> {
             (CallRequest::Completion(completion), _) if is_system => {
                 self.complete(completion).await?
             }
-            (CallRequest::Nexus(_) | CallRequest::Completion(_), _) => {
-                outcome::error(handler_error("NOT_FOUND", "endpoint not registered"))
-            }
+            (
+                CallRequest::Nexus(_) | CallRequest::Completion(_) | CallRequest::Notification(_),
+                _,
+            ) => outcome::error(handler_error("NOT_FOUND", "endpoint not registered")),
         };
         Some((outcome, None))
     }

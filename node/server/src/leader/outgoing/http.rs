@@ -15,7 +15,7 @@ use steadfast_engine::proto::Proto;
 use steadfast_engine::read::namespace::{by_number, setting, setting_in};
 use steadfast_engine::tables::Namespace;
 use steadfast_engine::{Fault, Tables, Timestamp};
-use steadfast_nexus::client::{Client, callback_url};
+use steadfast_nexus::client::{Client, callback_url, post_json};
 use steadfast_nexus::completion::{Completion as HttpCompletion, Outcome};
 use steadfast_nexus::failure::call_error;
 use steadfast_nexus::{AllowedAddresses, link};
@@ -32,6 +32,8 @@ pub(crate) struct HttpOutbound {
     client: Arc<Client>,
     /// A node ends when its storage gets no file descriptor, so the calls have a fixed share.
     connections: Arc<Semaphore>,
+    /// Notifications get half of that share, so that a receiver that hangs delays no callback.
+    notifications: Arc<Semaphore>,
 }
 
 impl Default for HttpOutbound {
@@ -40,6 +42,7 @@ impl Default for HttpOutbound {
         Self {
             client: Arc::default(),
             connections: Arc::new(Semaphore::new(connections)),
+            notifications: Arc::new(Semaphore::new(connections.div_ceil(2))),
         }
     }
 }
@@ -102,6 +105,21 @@ impl HttpOutbound {
                     outcome::of(kind, client.invoke(&address, &request, limit).await)
                 };
                 Ok(Box::pin(with_connection(connections, limit, call)))
+            }
+            CallRequest::Notification(post) => {
+                let send = move |limit| async move {
+                    let headers = [
+                        ("webhook-id", post.id),
+                        ("webhook-timestamp", post.timestamp.to_string()),
+                        ("webhook-signature", post.signature),
+                    ];
+                    let sent = post_json(&address, &headers, post.body, limit).await;
+                    let failed = |why| outcome::error(call_error(why, true));
+                    sent.map_or_else(failed, |()| CallOutcome::Accepted)
+                };
+                let call = move |limit| with_connection(connections, limit, send);
+                let share = self.notifications.clone();
+                Ok(Box::pin(with_connection(share, limit, call)))
             }
             CallRequest::Completion(mut completion) => {
                 let call = move |limit| async move {

@@ -18,17 +18,22 @@ mod children_match_their_parents;
 mod claims_are_linearizable;
 mod committed_logs_agree;
 mod completions_are_fenced;
+mod each_end_is_notified;
 mod enough_has_happened;
 mod event_ids_are_dense;
 mod events_are_in_legal_order;
 mod lists_show_what_was_acknowledged;
+mod no_run_waits_beside_a_free_place;
 mod nodes_never_go_back;
 mod nothing_comes_from_nowhere;
+mod places_go_by_priority_and_arrival;
 mod queries_see_acknowledged_signals;
 mod reads_are_beginnings;
 mod replays_decide_the_same;
 mod replicas_are_the_same;
 mod results_are_in_histories;
+mod running_activities_keep_their_limit;
+mod running_workflows_keep_their_limit;
 mod runs_of_a_workflow_do_not_overlap;
 mod scheduled_actions_are_taken_once;
 mod starts_keep_what_was_synced;
@@ -38,6 +43,7 @@ mod time_outs_are_not_early;
 mod timers_fire_once_and_never_early;
 mod workers_see_what_stays;
 
+mod places;
 #[cfg(test)]
 mod planted;
 
@@ -90,6 +96,11 @@ checkers! {
     a_batch_operates_once,
     an_operation_ends_once,
     a_pinned_run_never_meets_another_version,
+    running_workflows_keep_their_limit,
+    no_run_waits_beside_a_free_place,
+    places_go_by_priority_and_arrival,
+    running_activities_keep_their_limit,
+    each_end_is_notified,
     enough_has_happened,
 }
 

@@ -3,6 +3,7 @@
 use crate::log_story::{Logs, Shortened};
 use crate::operation::{Answer, CallRequest, Journal, Operation, Outcome};
 use crate::simulation::Met;
+use crate::workload::receiver::Notification;
 use prost::Message;
 use std::collections::BTreeMap;
 use std::fmt;
@@ -100,6 +101,8 @@ impl Observation {
 pub struct Evidence {
     /// The calls of clients and workers.
     pub journal: Journal,
+    /// The requests that the receiver of notifications got.
+    pub notifications: Vec<Notification>,
     /// All runs, read from the first replica.
     pub runs: Vec<FinalRun>,
     /// All replicas, read after all of them had applied the same entries.
@@ -127,7 +130,8 @@ pub struct Evidence {
     pub index: OnceLock<BTreeMap<String, usize>>,
     /// Runs of SDK workers that the SDK does not replay to the same commands, with the difference.
     pub replays: Vec<String>,
-    /// Whether the namespace has moved from another cluster. Such a run has no batch jobs.
+    /// Whether the namespace has moved from another cluster. Such a run has no batch jobs and no
+    /// notifications, and its limits end with the move.
     pub has_moved: bool,
     /// Whether some workflows had not finished when the evidence was read.
     pub unended: bool,

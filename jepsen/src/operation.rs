@@ -276,6 +276,22 @@ pub struct VersionedDelivery {
     pub started_event_id: Option<i64>,
 }
 
+/// An attempt of an activity that a worker of the limited queue received.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct LimitedAttempt {
+    pub run_id: String,
+    pub activity_id: String,
+    pub attempt: i32,
+    /// The fairness key of its workflow.
+    pub key: String,
+    /// Virtual time at which the worker received the attempt.
+    pub arrived: Duration,
+    /// Cluster time of its start, since 1970.
+    pub started: Duration,
+    /// The shortest of its time-outs.
+    pub timeout: Duration,
+}
+
 /// A timer as its worker sees it.
 #[derive(Debug, Clone, PartialEq, Eq, serde::Serialize)]
 pub struct SeenTimer {
@@ -308,6 +324,8 @@ pub struct Journal {
     pub nexus_answers: Vec<NexusAnswer>,
     /// The deliveries to versioned workers once more, with their versions.
     pub versioned: Vec<VersionedDelivery>,
+    /// The attempts under a limit once more, with their times.
+    pub limited: Vec<LimitedAttempt>,
     /// Ordered by run id and timer id.
     pub timers: BTreeMap<(String, String), SeenTimer>,
 }

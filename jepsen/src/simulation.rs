@@ -1,7 +1,7 @@
 //! Runs whole clusters on one thread. Clocks, randomness, disks and network follow from a seed.
 //!
-//! Not simulated: gRPC connections of clients (requests enter decoded), threads, and sled (a model with
-//! the same contract replaces it).
+//! Not simulated: gRPC connections of clients (requests enter decoded), the HTTP of notifications,
+//! threads, and sled (a model with the same contract replaces it).
 
 mod clock;
 mod cluster;
@@ -10,6 +10,7 @@ mod moving;
 mod nemesis;
 mod network;
 mod operator;
+mod outbound;
 mod panics;
 mod situation;
 mod swarm;

@@ -5,17 +5,21 @@ mod activity_worker;
 mod batch_jobs;
 mod caller;
 mod client;
+pub mod limited;
 pub mod nexus;
+pub mod receiver;
 mod recorded_call;
 mod schedules;
 pub mod script;
 mod transport;
 pub mod typed;
 mod versions;
+mod worker_kind;
 mod workflow_worker;
 
 pub use caller::{Caller, Habits};
 pub use client::{Client, Row, all_rows, drain};
+pub use receiver::Receiver;
 pub use transport::{Addresses, Channels, Transport};
 pub(crate) use workflow_worker::hash_of;
 
@@ -26,7 +30,7 @@ use steadfast_proto::temporal::enums::v1::TaskQueueKind;
 use steadfast_proto::temporal::taskqueue::v1::TaskQueue;
 use tokio::task::JoinHandle;
 use tokio::time::Instant;
-use versions::Version;
+use worker_kind::WorkerKind;
 
 /// The namespace of all test workflows.
 pub const NAMESPACE: &str = "default";
@@ -48,34 +52,47 @@ pub fn pair(caller: &Caller, number: u64) -> [JoinHandle<()>; 3] {
     [
         tokio::spawn(workflow_worker::run(
             caller.fork(1_000 + number),
-            Version::default(),
+            WorkerKind::Main,
         )),
         tokio::spawn(activity_worker::run(
             caller.fork(2_000 + number),
-            Version::default(),
+            WorkerKind::Main,
         )),
         tokio::spawn(nexus::work(caller.fork(8_000 + number))),
     ]
 }
 
-/// Starts the clients that create schedules and batch jobs, and move the versions of a deployment. They
-/// begin nothing new after a moment, and end when all that they began has ended.
-pub fn automate(caller: &Caller, until: Instant) -> Vec<JoinHandle<()>> {
-    automate_with(caller, until, true)
+/// Starts the clients that create schedules and batch jobs, move the versions of a deployment, and start
+/// workflows under limits. They begin nothing new after a moment, and end when all that they began has
+/// ended.
+pub fn automate(caller: &Caller, receiver: &Receiver, until: Instant) -> Vec<JoinHandle<()>> {
+    let mut clients = automate_movable(caller, until);
+    clients.push(tokio::spawn(batch_jobs::run(caller.fork(5_000), until)));
+    let limited = limited::run(
+        caller.fork(9_000),
+        Some(receiver.clone()),
+        limited::CALM,
+        until,
+    );
+    clients.push(tokio::spawn(limited));
+    clients
 }
 
-/// As [`automate`], for a namespace that moves. Batch jobs cannot move.
-pub fn automate_without_batch_jobs(caller: &Caller, until: Instant) -> Vec<JoinHandle<()>> {
-    automate_with(caller, until, false)
+/// As [`automate`], for a namespace that moves. Batch jobs and notifications cannot move. The limits
+/// stay behind, too, but the runs that waited for a place must end.
+pub fn automate_for_a_move(caller: &Caller, until: Instant) -> Vec<JoinHandle<()>> {
+    let mut clients = automate_movable(caller, until);
+    let limited = limited::run(caller.fork(9_000), None, limited::CROWDED, until);
+    clients.push(tokio::spawn(limited));
+    clients
 }
 
-fn automate_with(caller: &Caller, until: Instant, has_jobs: bool) -> Vec<JoinHandle<()>> {
+fn automate_movable(caller: &Caller, until: Instant) -> Vec<JoinHandle<()>> {
     let schedules = (4_000..).zip(schedules::PLANS);
     let mut clients: Vec<_> = schedules
         .map(|(number, plan)| tokio::spawn(schedules::run(caller.fork(number), plan, until)))
         .collect();
     clients.push(tokio::spawn(versions::run(caller.fork(7_000), until)));
-    clients.extend(has_jobs.then(|| tokio::spawn(batch_jobs::run(caller.fork(5_000), until))));
     clients.push(tokio::spawn(nexus::run(caller.fork(5_500), until)));
     clients
 }

@@ -4,5 +4,6 @@
 
 mod long_profile;
 mod machine;
+mod rules;
 mod seam;
 mod simulation;

@@ -47,6 +47,9 @@ pub(super) fn check(evidence: &Evidence) -> Vec<String> {
     if !super::an_operation_ends_once::any_ended(evidence) {
         found.push("no Nexus operation has ended".to_owned());
     }
+    if !evidence.has_moved && evidence.notifications.is_empty() {
+        found.push("no workflow under a limit has notified its end".to_owned());
+    }
     found
 }
 
@@ -56,6 +59,6 @@ mod tests {
 
     #[test]
     fn an_idle_simulation_is_rejected() {
-        assert_eq!(check(&Evidence::default()).len(), 5);
+        assert_eq!(check(&Evidence::default()).len(), 6);
     }
 }

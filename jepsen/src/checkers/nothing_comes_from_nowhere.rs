@@ -58,7 +58,7 @@ pub(super) fn check(evidence: &Evidence) -> Vec<String> {
     found
 }
 
-fn started(run: &FinalRun) -> Option<&Started> {
+pub(super) fn started(run: &FinalRun) -> Option<&Started> {
     match run.events.first()?.attributes.as_ref()? {
         Event::WorkflowExecutionStartedEventAttributes(it) => Some(it),
         _ => None,

@@ -31,11 +31,11 @@ pub(super) fn order(run: &FinalRun) -> (Option<Stamp>, bool, Option<Stamp>) {
 }
 
 /// Seconds and nanoseconds.
-type Stamp = (i64, i32);
+pub(super) type Stamp = (i64, i32);
 
 /// Returns the start of a run in cluster time. A reset run starts with the event that records the reset,
 /// because its earlier events come from the base run.
-fn begin(run: &FinalRun) -> Option<Stamp> {
+pub(super) fn begin(run: &FinalRun) -> Option<Stamp> {
     let reset = run.events.iter().find(|event| match &event.attributes {
         Some(Event::WorkflowTaskFailedEventAttributes(it)) => it.new_run_id == run.run_id,
         Some(_) | None => false,
@@ -45,7 +45,7 @@ fn begin(run: &FinalRun) -> Option<Stamp> {
 }
 
 /// Returns the end of a run in cluster time, or `None` while the run is open.
-fn end(run: &FinalRun) -> Option<Stamp> {
+pub(super) fn end(run: &FinalRun) -> Option<Stamp> {
     let running = 1;
     let last = run.events.last()?.event_time?;
     (run.status != running).then_some((last.seconds, last.nanos))

@@ -2,7 +2,7 @@
 //! answers.
 
 use crate::workload::typed::TypedClient;
-use crate::workload::{self, Caller, Client, NAMESPACE};
+use crate::workload::{self, Caller, Client, NAMESPACE, Receiver};
 use hyper_util::rt::TokioIo;
 use std::pin::Pin;
 use std::task::{Context, Poll};
@@ -23,6 +23,7 @@ const READS: usize = 200;
 #[derive(Debug)]
 pub(super) struct Callers {
     pub(super) caller: Caller,
+    pub(super) receiver: Receiver,
     until: Instant,
     workers: Vec<Vec<JoinHandle<()>>>,
     clients: Vec<JoinHandle<()>>,
@@ -35,10 +36,17 @@ pub(super) struct Callers {
 
 impl Callers {
     /// Starts the clients and workers. Clients send requests until a moment.
-    pub(super) fn start(caller: Caller, clients: u64, workers: u64, until: Instant) -> Callers {
+    pub(super) fn start(
+        caller: Caller,
+        receiver: Receiver,
+        clients: u64,
+        workers: u64,
+        until: Instant,
+    ) -> Callers {
         let mut callers = Callers {
-            automation: workload::automate(&caller, until),
+            automation: workload::automate(&caller, &receiver, until),
             caller,
+            receiver,
             until,
             workers: Vec::new(),
             clients: Vec::new(),
@@ -247,7 +255,8 @@ mod tests {
         let transport = Transport::Decoded(cluster.nodes().clone());
         let caller = Caller::new(1, transport, HABITS, &trace);
         let lasts = Duration::from_secs(15);
-        let mut callers = Callers::start(caller, 8, 4, Instant::now() + lasts);
+        let receiver = cluster.receiver().clone();
+        let mut callers = Callers::start(caller, receiver, 8, 4, Instant::now() + lasts);
         for _ in 0..20 {
             sleep(Duration::from_millis(600)).await;
             callers.kill_clients(6);
@@ -264,6 +273,7 @@ mod tests {
         let leader = cluster.nodes().leader().expect("nothing is broken");
         let mut evidence = Evidence {
             lasted: lasts,
+            notifications: callers.receiver.received(),
             ..Evidence::default()
         };
         for (run, status) in workload::all_rows(&caller).await.expect("there is a list") {

@@ -6,7 +6,7 @@ use super::switch::{Link, Port, Switch};
 use super::watch::{self, Watch};
 use super::{TestMachineError, io};
 use crate::evidence::Violation;
-use crate::workload::Channels;
+use crate::workload::{Channels, Receiver};
 use std::net::Ipv4Addr;
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
@@ -197,6 +197,16 @@ impl Cluster {
     /// Returns the clients' address in the switch.
     pub(super) fn clients(&self) -> Ipv4Addr {
         address(CLIENTS)
+    }
+
+    /// Starts a receiver of notifications beside the clients, so that their partitions cut it off, too.
+    pub(super) async fn listen(&self) -> Result<Receiver, TestMachineError> {
+        let address = match self.switch {
+            Some(_) => self.clients(),
+            None => Ipv4Addr::LOCALHOST,
+        };
+        let receiver = Receiver::listen(address.into()).await;
+        receiver.map_err(io("the receiver of notifications"))
     }
 
     /// Sets the link from one host to another.

@@ -5,6 +5,7 @@ use super::disk::Disk;
 use super::group::{Controller, Group};
 use super::network::Network;
 use super::{TestMachineError, io, tool};
+use crate::workload::receiver;
 use std::fs::File;
 use std::net::Ipv4Addr;
 use std::path::{Path, PathBuf};
@@ -36,6 +37,8 @@ pub(super) struct Host {
     pub(super) engine_version: u32,
     /// The file from which libfaketime reads the wall clock.
     clock: PathBuf,
+    /// The file with the secret that signs notifications.
+    secret: PathBuf,
     fake_time: Option<PathBuf>,
     block: Option<Group>,
     memory: Option<Group>,
@@ -69,6 +72,8 @@ impl Host {
         };
         let clock = scratch.join(format!("clock-{number}"));
         std::fs::write(&clock, "+0").map_err(io("a clock"))?;
+        let secret = scratch.join(format!("secret-{number}"));
+        std::fs::write(&secret, receiver::secret()).map_err(io("a secret"))?;
         let group = |able: &Result<(), String>, controller| match able {
             Ok(()) => Group::new(controller, &name).map(Some),
             Err(_) => Ok(None),
@@ -93,6 +98,7 @@ impl Host {
             paused: false,
             engine_version: ENGINE_VERSION,
             clock,
+            secret,
             fake_time: machine.fake_time.as_ref().ok().cloned(),
             block: group(limits_disks, Controller::Block)?,
             memory: group(&machine.memory_group, Controller::Memory)?,
@@ -130,6 +136,8 @@ impl Host {
             &data_dir,
         )
         .args(["--test-engine-version", &self.engine_version.to_string()])
+        .arg("--notification-secret-file")
+        .arg(&self.secret)
         .args(crate::tls::node_option())
         .args(start.members);
         if super::sealed::inside().is_err() {

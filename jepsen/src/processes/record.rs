@@ -270,6 +270,12 @@ impl Record {
         }
         write("deliveries.jsonl", &lines)?;
         let mut lines = String::new();
+        for notification in &evidence.notifications {
+            lines += &serde_json::to_string(notification).unwrap_or_default();
+            lines.push('\n');
+        }
+        write("notifications.jsonl", &lines)?;
+        let mut lines = String::new();
         for event in events {
             let (from, to) = (event.from.as_secs_f64(), event.to.as_secs_f64());
             // Writing to a string never fails.

@@ -106,7 +106,13 @@ pub async fn run(options: &RunOptions) -> Result<bool, TestMachineError> {
     let until = Instant::now() + WARM_UP + options.lasts;
     let transport = Transport::Channels(cluster.channels.clone());
     let caller = Caller::new(chance.random(), transport, HABITS, &trace);
-    let callers = Callers::start(caller, CLIENTS, WORKERS, until.into());
+    let callers = Callers::start(
+        caller,
+        cluster.listen().await?,
+        CLIENTS,
+        WORKERS,
+        until.into(),
+    );
     let (last, faults): (Vec<_>, _) = faults.into_iter().partition(|fault| fault.comes_last());
     let mut nemesis = Nemesis::new(cluster, callers, faults, chance, began);
     let mut evidence = Evidence {
@@ -270,6 +276,7 @@ fn gather(nemesis: &Nemesis, evidence: &mut Evidence, record: &mut Record, logs:
     evidence.a_clock_ran_slow = STEADY_RATE < 1.0;
     evidence.faults.clone_from(&nemesis.happened);
     evidence.journal = nemesis.callers.caller.journal().clone();
+    evidence.notifications = nemesis.callers.receiver.received();
     record.packets = nemesis
         .cluster
         .switch

@@ -2,7 +2,9 @@
 
 use super::clock::WrongClock;
 use super::network::SimulatedNetwork;
+use super::outbound;
 use super::trace::Trace;
+use crate::workload::Receiver;
 use futures::FutureExt;
 use parking_lot::{Mutex, MutexGuard};
 use std::collections::{BTreeMap, BTreeSet};
@@ -144,6 +146,7 @@ pub struct Cluster {
     /// For each node that was added later: the member that it asked to join.
     joined: BTreeMap<u64, u64>,
     doors: NodeDirectory,
+    receiver: Receiver,
     lives: u64,
     /// The newest engine version that each node's program supports.
     programs: BTreeMap<u64, u32>,
@@ -193,6 +196,7 @@ impl Cluster {
             members: (1..=size).collect(),
             joined: BTreeMap::new(),
             doors: NodeDirectory::default(),
+            receiver: Receiver::simulated(),
             lives: 0,
             programs: BTreeMap::new(),
             new_program: ENGINE_VERSION,
@@ -263,6 +267,7 @@ impl Cluster {
         self.trace.line(|| format!("start of {id}"));
         let (options, environment, disk) = self.new_life(id, disk, &clock);
         let node = Box::pin(Node::start_with(options, environment)).await?;
+        outbound::connect(node.shard(), &self.receiver);
         self.network.listen(&name(id), node.raft().inbound());
         let access = NodeAccess {
             shard: node.shard().clone(),
@@ -328,6 +333,12 @@ impl Cluster {
     #[must_use]
     pub fn nodes(&self) -> &NodeDirectory {
         &self.doors
+    }
+
+    /// Returns the receiver of the nodes' notifications.
+    #[must_use]
+    pub fn receiver(&self) -> &Receiver {
+        &self.receiver
     }
 
     /// Returns the network, to inject faults.

@@ -185,7 +185,7 @@ async fn collect_evidence(
     let onlookers = swarm.clients..swarm.clients + swarm.onlookers;
     clients.extend(onlookers.map(|number| tokio::spawn(client(number).look(until))));
     if moves {
-        clients.extend(workload::automate_without_batch_jobs(&caller, until));
+        clients.extend(workload::automate_for_a_move(&caller, until));
         let moves_at = until - options.lasts * 2 / 3;
         Box::pin(moving::run(
             options.seed,
@@ -196,7 +196,8 @@ async fn collect_evidence(
         ))
         .await?;
     } else {
-        clients.extend(workload::automate(&caller, until));
+        let receiver = nemesis.cluster().receiver();
+        clients.extend(workload::automate(&caller, receiver, until));
     }
     let result = nemesis.run(until).await;
     let result = match result {
@@ -221,6 +222,7 @@ async fn conclude(
     evidence.fastest_clock = nemesis.fastest_clock;
     evidence.a_clock_ran_slow = nemesis.a_clock_ran_slow;
     evidence.journal = caller.journal().clone();
+    evidence.notifications = nemesis.cluster().receiver().received();
     evidence.situations = nemesis.met.clone();
     evidence.observations = std::mem::take(&mut nemesis.observations);
     evidence.logs = nemesis.logs.clone();

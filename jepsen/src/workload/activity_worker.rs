@@ -2,10 +2,11 @@
 
 use super::NAMESPACE;
 use super::caller::Caller;
+use super::limited::key_of;
 use super::recorded_call::{Tries, done};
 use super::transport::Workflow;
-use super::versions::Version;
-use crate::operation::{CallRequest, DeliveredTask, Delivery};
+use super::worker_kind::WorkerKind;
+use crate::operation::{CallRequest, DeliveredTask, Delivery, LimitedAttempt};
 use rand::Rng;
 use std::time::Duration;
 use steadfast_proto::temporal::failure::v1::failure::FailureInfo;
@@ -23,29 +24,30 @@ const TRIES: Tries = Tries {
     pause: PAUSE,
 };
 
-pub(super) async fn run(caller: Caller, version: Version) {
+pub(super) async fn run(caller: Caller, kind: WorkerKind) {
     loop {
         let polled_at = caller.now();
         let poll = wire::PollActivityTaskQueueRequest {
             namespace: NAMESPACE.into(),
-            task_queue: version.queue(),
-            identity: version.identity(),
-            deployment_options: version.options(),
+            task_queue: kind.queue(),
+            identity: kind.identity(),
+            deployment_options: kind.options(),
             ..Default::default()
         };
         let polled = caller.call(POLL, poll, Workflow::poll_activity_task_queue);
         match polled.await {
             Ok(task) if !task.task_token.is_empty() => {
-                perform(&caller, version, task, polled_at).await
+                perform(&caller, kind, task, polled_at).await
             }
             Ok(_) | Err(_) => sleep(PAUSE).await,
         }
     }
 }
 
-async fn perform(
+/// Performs an attempt. `polled` is when the worker asked for it.
+pub(super) async fn perform(
     caller: &Caller,
-    version: Version,
+    kind: WorkerKind,
     task: wire::PollActivityTaskQueueResponse,
     polled: Duration,
 ) {
@@ -60,12 +62,19 @@ async fn perform(
         },
         attempt,
     });
-    version.record(caller, &run_id, None);
+    kind.record(caller, &run_id, None);
+    record_limited(caller, &task);
     let habits = caller.habits();
     if caller.happens(habits.dies) {
         return;
     }
-    let works = caller.chance().random_range(0..200);
+    // Limited activities take longer, so that they often fill their places.
+    let longest_ms = if kind == WorkerKind::Limited {
+        600
+    } else {
+        200
+    };
+    let works = caller.chance().random_range(0..longest_ms);
     sleep(Duration::from_millis(works)).await;
     if caller.happens(habits.slow) {
         heartbeat(caller, &task).await;
@@ -81,13 +90,40 @@ async fn perform(
     };
     let request = wire::RespondActivityTaskCompletedRequest {
         task_token: task.task_token,
-        identity: version.identity(),
+        identity: kind.identity(),
         namespace: NAMESPACE.into(),
         ..Default::default()
     };
     let send = Workflow::respond_activity_task_completed;
     let known = caller.call_until_known(TRIES, &asked, &request, send, done);
     known.await;
+}
+
+/// Records an attempt that holds a place of the limited queue.
+fn record_limited(caller: &Caller, task: &wire::PollActivityTaskQueueResponse) {
+    let Some(execution) = &task.workflow_execution else {
+        return;
+    };
+    let Some(key) = key_of(&execution.workflow_id) else {
+        return;
+    };
+    let span = |span: prost_types::Duration| Duration::try_from(span).unwrap_or_default();
+    let prost_types::Timestamp { seconds, nanos } = task.started_time.unwrap_or_default();
+    let timeouts = [task.heartbeat_timeout, task.start_to_close_timeout];
+    caller.journal().limited.push(LimitedAttempt {
+        run_id: execution.run_id.clone(),
+        activity_id: task.activity_id.clone(),
+        attempt: task.attempt,
+        key: key.into(),
+        arrived: caller.now(),
+        started: span(prost_types::Duration { seconds, nanos }),
+        timeout: timeouts
+            .into_iter()
+            .flatten()
+            .map(span)
+            .min()
+            .unwrap_or_default(),
+    });
 }
 
 /// Sends one heartbeat and ignores errors.

@@ -158,7 +158,8 @@ impl Caller {
         match &self.transport {
             Transport::Decoded(directory) => {
                 let access = self.choose_access(directory)?;
-                Some((Workflow::Decoded(access.shard.clone()), Some(access)))
+                let node = Workflow::Decoded(access.shard.clone(), access.raft.clone());
+                Some((node, Some(access)))
             }
             Transport::Channels(channels) => {
                 let address = self.choose_address(channels)?;

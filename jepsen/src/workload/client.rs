@@ -457,7 +457,10 @@ async fn signal_until_known(caller: &Caller, workflow_id: &str, signal: &str) {
 }
 
 /// Returns all runs, or those that match a query. Fails if a page fails.
-async fn rows(caller: &Caller, query: &str) -> Result<Vec<(WorkflowExecution, i32)>, CallFailure> {
+pub(super) async fn rows(
+    caller: &Caller,
+    query: &str,
+) -> Result<Vec<(WorkflowExecution, i32)>, CallFailure> {
     let mut rows = Vec::new();
     let mut next = prost::bytes::Bytes::new();
     loop {

@@ -6,12 +6,15 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 use steadfast_net::Dialer;
+use steadfast_proto::internal::admin::v1::admin_service_client::AdminServiceClient;
+use steadfast_proto::internal::admin::v1::{SetConfigRequest, SetConfigResponse};
 use steadfast_proto::temporal::operatorservice::v1 as operator;
 use steadfast_proto::temporal::operatorservice::v1::operator_service_client::OperatorServiceClient;
 use steadfast_proto::temporal::operatorservice::v1::operator_service_server::OperatorService;
 use steadfast_proto::temporal::workflowservice::v1 as wire;
 use steadfast_proto::temporal::workflowservice::v1::workflow_service_client::WorkflowServiceClient;
 use steadfast_proto::temporal::workflowservice::v1::workflow_service_server::WorkflowService;
+use steadfast_raft::RaftNode;
 use steadfast_server::api;
 use steadfast_server::shard::Shard;
 use tonic::transport::Channel;
@@ -86,17 +89,32 @@ impl Channels {
 /// A client for one node.
 #[derive(Debug)]
 pub(super) enum Workflow {
-    Decoded(Shard),
+    Decoded(Shard, RaftNode),
     Channel(Channel),
 }
 
 impl Workflow {
+    pub(super) async fn set_config(
+        self,
+        request: Request<SetConfigRequest>,
+    ) -> Result<Response<SetConfigResponse>, Status> {
+        match self {
+            Workflow::Decoded(shard, raft) => {
+                let mut client = AdminServiceClient::new(api::encoded_services(shard, raft));
+                Box::pin(client.set_config(request)).await
+            }
+            Workflow::Channel(channel) => {
+                Box::pin(AdminServiceClient::new(channel).set_config(request)).await
+            }
+        }
+    }
+
     pub(super) async fn create_nexus_endpoint(
         self,
         request: Request<operator::CreateNexusEndpointRequest>,
     ) -> Result<Response<operator::CreateNexusEndpointResponse>, Status> {
         match self {
-            Workflow::Decoded(shard) => {
+            Workflow::Decoded(shard, _) => {
                 Box::pin(api::services(shard).create_nexus_endpoint(request)).await
             }
             Workflow::Channel(channel) => {
@@ -115,7 +133,7 @@ macro_rules! calls {
                 request: Request<wire::$request>,
             ) -> Result<Response<wire::$response>, Status> {
                 match self {
-                    Workflow::Decoded(shard) => {
+                    Workflow::Decoded(shard, _) => {
                         Box::pin(api::services(shard).$name(request)).await
                     }
                     // Boxed, because this large future would be part of every caller's future.

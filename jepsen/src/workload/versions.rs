@@ -4,18 +4,14 @@
 use super::caller::Caller;
 use super::recorded_call::{call_once, call_until_acknowledged, done};
 use super::transport::Workflow;
-use super::{NAMESPACE, activity_worker, order, payload, queue, seconds, workflow_worker};
-use crate::operation::{Answer, CallRequest, VersionedDelivery};
+use super::worker_kind::WorkerKind;
+use super::{NAMESPACE, activity_worker, order, payload, seconds, workflow_worker};
+use crate::operation::{Answer, CallRequest};
 use rand::Rng;
 use std::time::Duration;
-use steadfast_proto::temporal::command::v1::Command;
-use steadfast_proto::temporal::command::v1::command::Attributes;
 use steadfast_proto::temporal::common::v1::WorkflowExecution;
-use steadfast_proto::temporal::deployment::v1::{WorkerDeploymentOptions, WorkerDeploymentVersion};
-use steadfast_proto::temporal::enums::v1::{
-    VersioningBehavior, WorkerVersioningMode, WorkflowExecutionStatus,
-};
-use steadfast_proto::temporal::taskqueue::v1::TaskQueue;
+use steadfast_proto::temporal::deployment::v1::WorkerDeploymentVersion;
+use steadfast_proto::temporal::enums::v1::WorkflowExecutionStatus;
 use steadfast_proto::temporal::workflow::v1::VersioningOverride;
 use steadfast_proto::temporal::workflow::v1::versioning_override::{
     Override, PinnedOverride, PinnedOverrideBehavior,
@@ -25,10 +21,10 @@ use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep};
 
 /// The name of the deployment and of its task queue.
-const DEPLOYMENT: &str = "versioned";
+pub(super) const DEPLOYMENT: &str = "versioned";
 const BUILDS: [&str; 3] = ["a", "b", "c"];
 /// Workflows whose id begins so are pinned. Their children are, too.
-const PINNED: &str = "pinned";
+pub(super) const PINNED: &str = "pinned";
 /// Each has a timer, so that the routing often changes while the workflow is open.
 const SCRIPTS: [&str; 4] = ["a1 t1500 a1", "t2000 a2", "t1000 c", "t1500 n a1"];
 /// The mean time between two starts. The routing changes after each.
@@ -36,74 +32,11 @@ const START_EVERY: Duration = Duration::from_secs(3);
 const ANSWER: Duration = Duration::from_secs(3);
 const LOOK: Duration = Duration::from_millis(500);
 
-/// The version of a plain worker. `None` is a worker of the main task queue, without a version.
-#[derive(Debug, Clone, Copy, Default)]
-pub(super) struct Version(Option<&'static str>);
-
-impl Version {
-    pub(super) fn queue(self) -> Option<TaskQueue> {
-        let mut queue = queue()?;
-        if self.0.is_some() {
-            queue.name = DEPLOYMENT.into();
-        }
-        Some(queue)
-    }
-
-    /// Returns the name that histories show for the worker: its build id, if it has one.
-    pub(super) fn identity(self) -> String {
-        self.0.unwrap_or("worker").into()
-    }
-
-    pub(super) fn options(self) -> Option<WorkerDeploymentOptions> {
-        Some(WorkerDeploymentOptions {
-            deployment_name: DEPLOYMENT.into(),
-            build_id: self.0?.into(),
-            worker_versioning_mode: WorkerVersioningMode::Versioned.into(),
-        })
-    }
-
-    pub(super) fn behavior(self, workflow_id: &str) -> VersioningBehavior {
-        match (self.0, workflow_id.starts_with(PINNED)) {
-            (None, _) => VersioningBehavior::Unspecified,
-            (Some(_), true) => VersioningBehavior::Pinned,
-            (Some(_), false) => VersioningBehavior::AutoUpgrade,
-        }
-    }
-
-    /// Keeps the activities, children and next runs of a script on the worker's task queue.
-    pub(super) fn keep_on_queue(self, commands: &mut [Command]) {
-        for command in commands {
-            let queue = match &mut command.attributes {
-                Some(Attributes::ScheduleActivityTaskCommandAttributes(it)) => &mut it.task_queue,
-                Some(Attributes::StartChildWorkflowExecutionCommandAttributes(it)) => {
-                    &mut it.task_queue
-                }
-                Some(Attributes::ContinueAsNewWorkflowExecutionCommandAttributes(it)) => {
-                    &mut it.task_queue
-                }
-                Some(_) | None => continue,
-            };
-            *queue = self.queue();
-        }
-    }
-
-    /// Records that a worker of this version got a task.
-    pub(super) fn record(self, caller: &Caller, run_id: &str, started_event_id: Option<i64>) {
-        if let Some(build_id) = self.0 {
-            caller.journal().versioned.push(VersionedDelivery {
-                run_id: run_id.into(),
-                build_id: build_id.into(),
-                started_event_id,
-            });
-        }
-    }
-}
-
 /// Starts workflows until a moment, and at least one. The workers run until all of them have ended.
 pub(super) async fn run(caller: Caller, until: Instant) {
     let mut workers = JoinSet::new();
     for (number, build_id) in (0..).zip(BUILDS) {
-        let version = Version(Some(build_id));
+        let version = WorkerKind::Versioned(build_id);
         workers.spawn(workflow_worker::run(caller.fork(2 * number), version));
         workers.spawn(activity_worker::run(caller.fork(2 * number + 1), version));
     }
@@ -134,7 +67,7 @@ pub(super) async fn run(caller: Caller, until: Instant) {
     }
 }
 
-fn draw<T: Copy>(caller: &Caller, among: &[T]) -> T {
+pub(super) fn draw<T: Copy>(caller: &Caller, among: &[T]) -> T {
     among[caller.chance().random_range(0..among.len())]
 }
 
@@ -222,7 +155,7 @@ async fn start(caller: &Caller, number: usize) -> String {
         namespace: NAMESPACE.into(),
         workflow_id: workflow_id.clone(),
         workflow_type: order(),
-        task_queue: Version(Some(BUILDS[0])).queue(),
+        task_queue: WorkerKind::Versioned(BUILDS[0]).queue(),
         input: payload(draw(caller, &SCRIPTS)),
         workflow_task_timeout: seconds(3),
         request_id: workflow_id.clone(),

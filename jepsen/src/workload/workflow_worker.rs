@@ -1,12 +1,13 @@
 //! A workflow worker that runs scripts and answers updates and queries.
 
 use super::caller::Caller;
-use super::recorded_call::{Tries, done};
+use super::recorded_call::Tries;
 use super::script::Past;
 use super::transport::Workflow;
-use super::versions::Version;
-use super::{NAMESPACE, payload};
-use crate::operation::{CallRequest, DeliveredTask, Delivery, SeenTimer, hash};
+use super::worker_kind::WorkerKind;
+use super::{NAMESPACE, activity_worker, payload};
+use crate::operation::{Answer, CallRequest, DeliveredTask, Delivery, SeenTimer, hash};
+use parking_lot::Mutex;
 use prost::{Message as _, Name};
 use std::time::Duration;
 use steadfast_proto::temporal::command::v1::command::Attributes;
@@ -19,8 +20,11 @@ use steadfast_proto::temporal::query::v1::WorkflowQueryResult;
 use steadfast_proto::temporal::update::v1::outcome::Value;
 use steadfast_proto::temporal::update::v1::{Acceptance, Meta, Outcome, Rejection, Response};
 use steadfast_proto::temporal::workflowservice::v1 as wire;
+use tokio::task::JoinSet;
 use tokio::time::sleep;
 use xxhash_rust::xxh3::xxh3_64;
+
+type Activity = wire::PollActivityTaskQueueResponse;
 
 const POLL: Duration = Duration::from_secs(10);
 const ANSWER: Duration = Duration::from_secs(4);
@@ -34,40 +38,63 @@ const TRIES: Tries = Tries {
 /// Limits the pages of a history. Scripts have short histories.
 const PAGES_MAX: usize = 20;
 
-pub(super) async fn run(caller: Caller, version: Version) {
+pub(super) async fn run(caller: Caller, kind: WorkerKind) {
+    let mut eager = EagerActivities::default();
     loop {
         let polled_at = caller.now();
         let poll = wire::PollWorkflowTaskQueueRequest {
             namespace: NAMESPACE.into(),
-            task_queue: version.queue(),
-            identity: version.identity(),
-            deployment_options: version.options(),
+            task_queue: kind.queue(),
+            identity: kind.identity(),
+            deployment_options: kind.options(),
             ..Default::default()
         };
         let polled = caller.call(POLL, poll, Workflow::poll_workflow_task_queue);
         match polled.await {
             Ok(task) if !task.task_token.is_empty() => {
-                perform(&caller, version, task, polled_at).await
+                let activities = perform(&caller, kind, task, polled_at).await;
+                eager.begin(&caller, kind, activities, polled_at);
             }
             Ok(_) | Err(_) => sleep(PAUSE).await,
         }
     }
 }
 
+/// The eager activities of a worker. They run beside its workflow tasks, and die with it.
+#[derive(Default)]
+struct EagerActivities {
+    running: JoinSet<()>,
+    begun: u64,
+}
+
+impl EagerActivities {
+    fn begin(&mut self, caller: &Caller, kind: WorkerKind, tasks: Vec<Activity>, polled: Duration) {
+        while self.running.try_join_next().is_some() {}
+        for task in tasks {
+            self.begun += 1;
+            let caller = caller.fork(self.begun);
+            self.running
+                .spawn(async move { activity_worker::perform(&caller, kind, task, polled).await });
+        }
+    }
+}
+
+/// Returns the eager activities that the cluster answered with.
 async fn perform(
     caller: &Caller,
-    version: Version,
+    kind: WorkerKind,
     task: wire::PollWorkflowTaskQueueResponse,
     polled: Duration,
-) {
+) -> Vec<Activity> {
     let arrived = caller.now();
     let Some(events) = history(caller, &task).await else {
-        return;
+        return Vec::new();
     };
     let past = Past::of(&events);
     let execution = task.workflow_execution.clone().unwrap_or_default();
     if task.query.is_some() {
-        return answer_query(caller, &task, &seen(&execution.run_id, &past)).await;
+        answer_query(caller, &task, &seen(&execution.run_id, &past)).await;
+        return Vec::new();
     }
     let before = &events[..events.len().saturating_sub(2)];
     caller.journal().deliveries.push(Delivery {
@@ -81,18 +108,18 @@ async fn perform(
         },
         attempt: task.attempt,
     });
-    version.record(caller, &execution.run_id, Some(task.started_event_id));
+    kind.record(caller, &execution.run_id, Some(task.started_event_id));
     note_fired(caller, &execution.run_id, &past);
     let habits = caller.habits();
     if caller.happens(habits.dies) {
-        return;
+        return Vec::new();
     }
     if caller.happens(habits.slow) {
         sleep(caller.random_duration(Duration::from_secs(3))).await;
     }
     let (messages, mut commands) = updates(&task);
     commands.extend(past.decide(&execution.workflow_id, &execution.run_id));
-    version.keep_on_queue(&mut commands);
+    kind.keep_on_queue(caller, &mut commands);
     note_asked(caller, &execution.run_id, &commands);
     let answer = payload(&seen(&execution.run_id, &past));
     let result = |id: &String| {
@@ -107,14 +134,14 @@ async fn perform(
         task_token: task.task_token.clone(),
         commands,
         messages,
-        identity: version.identity(),
-        deployment_options: version.options(),
-        versioning_behavior: version.behavior(&execution.workflow_id).into(),
+        identity: kind.identity(),
+        deployment_options: kind.options(),
+        versioning_behavior: kind.behavior(&execution.workflow_id).into(),
         query_results: task.queries.keys().map(result).collect(),
         namespace: NAMESPACE.into(),
         ..Default::default()
     };
-    complete(caller, &execution.run_id, task.started_event_id, request).await;
+    complete(caller, &execution.run_id, task.started_event_id, request).await
 }
 
 async fn complete(
@@ -122,7 +149,7 @@ async fn complete(
     run_id: &str,
     started_event_id: i64,
     request: wire::RespondWorkflowTaskCompletedRequest,
-) {
+) -> Vec<Activity> {
     let asked = CallRequest::CompleteWorkflowTask {
         run_id: run_id.to_owned(),
         started_event_id,
@@ -130,8 +157,14 @@ async fn complete(
         decides: !request.commands.is_empty(),
     };
     let send = Workflow::respond_workflow_task_completed;
-    let known = caller.call_until_known(TRIES, &asked, &request, send, done);
+    let eager = Mutex::new(Vec::new());
+    let read = |answer: wire::RespondWorkflowTaskCompletedResponse| {
+        *eager.lock() = answer.activity_tasks;
+        Answer::Done
+    };
+    let known = caller.call_until_known(TRIES, &asked, &request, send, read);
     known.await;
+    eager.into_inner()
 }
 
 /// Returns all events of a workflow task. Reads missing pages from the cluster.

@@ -6,6 +6,7 @@
 #[path = "../../node/tests/parts/as_bytes.rs"]
 mod as_bytes;
 mod backup;
+mod beyond_temporal;
 mod disk_use;
 mod elections;
 mod everyday_calls;

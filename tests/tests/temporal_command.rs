@@ -14,10 +14,17 @@ use steadfast_tests::skipped::report_skipped;
 const LIMIT: Duration = Duration::from_secs(30);
 const PAUSE: Duration = Duration::from_millis(200);
 
+pub(crate) async fn kill_leader(cluster: &mut Cluster) {
+    let leader = cluster.leader().await.unwrap();
+    cluster.kill(leader).unwrap();
+    cluster.restart(leader).unwrap();
+    cluster.wait_ready(leader).await.unwrap();
+}
+
 /// The command line, with the address of a cluster and a namespace.
-struct Temporal {
+pub(crate) struct Temporal {
     program: PathBuf,
-    address: String,
+    pub(crate) address: String,
     namespace: &'static str,
     home: tempfile::TempDir,
 }
@@ -31,7 +38,7 @@ impl Temporal {
     }
 
     /// Starts a cluster with these options, and creates no namespace.
-    async fn with_options(namespace: &'static str, options: &[&str]) -> Option<(Cluster, Self)> {
+    pub(crate) async fn with_options(namespace: &'static str, options: &[&str]) -> Option<(Cluster, Self)> {
         let program = sdk::folder().unwrap().join("temporal/bin/temporal");
         if !program.exists() {
             report_skipped("Temporal's command line: it comes with micromamba, which is missing");
@@ -57,7 +64,7 @@ impl Temporal {
         self.output_of(&words)
     }
 
-    fn output_of(&self, words: &[impl AsRef<std::ffi::OsStr>]) -> (bool, String) {
+    pub(crate) fn output_of(&self, words: &[impl AsRef<std::ffi::OsStr>]) -> (bool, String) {
         let output = Command::new(&self.program)
             .args(words)
             .args(["--address", &self.address, "--namespace", self.namespace])
@@ -70,7 +77,7 @@ impl Temporal {
         (output.status.success(), text)
     }
 
-    fn run(&self, command: &str) -> String {
+    pub(crate) fn run(&self, command: &str) -> String {
         let (succeeded, text) = self.output(command);
         assert!(succeeded, "{command}: {text}");
         text
@@ -88,7 +95,7 @@ impl Temporal {
     }
 
     /// Repeats a command until it succeeds and prints these texts.
-    fn comes_to_print(&self, command: &str, expected: &[&str]) {
+    pub(crate) fn comes_to_print(&self, command: &str, expected: &[&str]) {
         let until = Instant::now() + LIMIT;
         loop {
             let (succeeded, text) = self.output(command);
@@ -103,7 +110,7 @@ impl Temporal {
         }
     }
 
-    fn fails(&self, command: &str, expected: &str) {
+    pub(crate) fn fails(&self, command: &str, expected: &str) {
         let (succeeded, text) = self.output(command);
         assert!(!succeeded && text.contains(expected), "{command}: {text}");
     }

@@ -6,7 +6,7 @@
 // Environment: ADDRESS, TASK_QUEUE. Prints READY, then DONE with counts or WRONG with reasons.
 //
 // With the argument `connect` or `dev-server`, the program runs one workflow instead; see connect.go
-// and dev_server.go. For `teams` and `workers`, see teams.go.
+// and dev_server.go. For `teams` and `workers`, see teams.go; for `beyond`, see beyond.go.
 package main
 
 import (
@@ -69,6 +69,10 @@ func main() {
 	if err != nil {
 		fmt.Println("WRONG dial:", err)
 		os.Exit(1)
+	}
+	if len(os.Args) > 1 && os.Args[1] == "beyond" {
+		beyond(connection)
+		return
 	}
 	if len(os.Args) > 1 {
 		teams(connection, os.Args[1] == "workers")

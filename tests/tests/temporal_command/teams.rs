@@ -1,7 +1,7 @@
 //! Worker deployments, Nexus and pauses. The leader is killed between the commands. The workers are
 //! those of `tests/sdk/go/teams.go`.
 
-use super::{LIMIT, Temporal};
+use super::{LIMIT, Temporal, kill_leader};
 use steadfast_tests::cluster::Cluster;
 use steadfast_tests::everything::TEAM_OPTIONS;
 use steadfast_tests::front_door::FrontDoor;
@@ -35,13 +35,6 @@ async fn operators_roll_out_call_and_pause_while_leaders_die() {
     roll_out(&mut cluster, &temporal).await;
     call(&mut cluster, &temporal).await;
     pause(&mut cluster, &temporal).await;
-}
-
-async fn kill_leader(cluster: &mut Cluster) {
-    let leader = cluster.leader().await.unwrap();
-    cluster.kill(leader).unwrap();
-    cluster.restart(leader).unwrap();
-    cluster.wait_ready(leader).await.unwrap();
 }
 
 fn run_on(temporal: &Temporal, builds: [&str; 4]) {

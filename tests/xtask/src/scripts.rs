@@ -67,12 +67,12 @@ fn is_typed(file: &Path) -> bool {
     file.extension().is_some_and(|ending| ending == "py") && !ONLY_LINTED.iter().any(is_named)
 }
 
-/// Checks the copies that stand beside the installed packages: `examples/order_typescript`, the test
-/// of the SDK's environments, and the tests and the script of the web page.
+/// Checks the copies that stand beside the installed packages: `examples/order_typescript`, the tests
+/// of the SDK, and the tests and the script of the web page.
 fn typescript() -> Result<(), String> {
     let folder = target_dir().join("sdk/typescript");
-    let (order, environments) = (folder.join("order"), folder.join("environments"));
-    for project in [order, environments, sdks::page_tests("page-lint")?] {
+    let projects = sdks::TYPESCRIPT_PROJECTS.map(|name| folder.join(name));
+    for project in projects.into_iter().chain([sdks::page_tests("page-lint")?]) {
         for (tool, argument) in [("tsc", "--noEmit"), ("eslint", ".")] {
             let mut command = Command::new(folder.join("node_modules/.bin").join(tool));
             command.arg(argument).current_dir(&project);

@@ -14,6 +14,9 @@ const STAMP: &str = "installed";
 /// The program of the Go SDK.
 const EVERYTHING: &str = "everything";
 
+/// The folders of the programs in TypeScript, beside the installed packages.
+pub(crate) const TYPESCRIPT_PROJECTS: [&str; 3] = ["order", "environments", "beyond"];
+
 /// Temporal's command line, as conda-forge names it.
 const COMMAND: &str = "temporalio-cli=1.7.0";
 
@@ -42,18 +45,21 @@ pub(crate) fn install() -> Result<(), String> {
     )?;
     // Below this folder, the programs find the installed packages. The lint checks their types.
     let typescript = target_dir().join("sdk/typescript");
-    let (order, environments) = (typescript.join("order"), typescript.join("environments"));
+    let [order, environments, beyond] = TYPESCRIPT_PROJECTS.map(|name| typescript.join(name));
     copy_files(&root().join("examples/order_typescript"), &order)?;
-    copy_files(
-        &root().join("tests/sdk/typescript/environments"),
-        &environments,
-    )?;
-    for settings in ["tsconfig.json", "eslint.config.mjs"] {
-        let from = order.join(settings);
-        fs::copy(&from, environments.join(settings)).map_err(|error| fault(&from, &error))?;
+    for folder in [&environments, &beyond] {
+        let sources = root().join("tests/sdk/typescript");
+        copy_files(
+            &sources.join(folder.file_name().unwrap_or_default()),
+            folder,
+        )?;
+        for settings in ["tsconfig.json", "eslint.config.mjs"] {
+            let from = order.join(settings);
+            fs::copy(&from, folder.join(settings)).map_err(|error| fault(&from, &error))?;
+        }
     }
     let tsc = typescript.join("node_modules/.bin/tsc");
-    for folder in [&order, &environments] {
+    for folder in [&order, &environments, &beyond] {
         run(folder, &tsc, ["--noCheck", "--noResolve"])?;
     }
     // Once for all tests: on a busy machine, each worker would need up to a minute for this.
@@ -61,7 +67,8 @@ pub(crate) fn install() -> Result<(), String> {
     let bundle = "require('@temporalio/worker')
         .bundleWorkflowCode({ workflowsPath: require.resolve('./out/workflows') })
         .then(({ code }) => require('node:fs').writeFileSync('out/bundle.js', code))";
-    run(&order, "node", ["--eval", bundle])
+    run(&order, "node", ["--eval", bundle])?;
+    run(&beyond, "node", ["--eval", bundle])
 }
 
 /// Copies the tests of the web page and the page's script to where they find the installed packages,

@@ -63,6 +63,26 @@ fn the_typescript_order_prints_its_confirmation() {
 }
 
 #[test]
+fn the_python_example_limits_each_tenant() {
+    let page = "examples/tenants_python/README.md";
+    let mut terminal = Terminal::open();
+    terminal.link("venv", &sdk::folder().unwrap().join("python"));
+    for file in ["tenants.py", "workflows.py", "activities.py"] {
+        terminal.save(file, &pages::read(page.replace("README.md", file)));
+    }
+    let commands = pages::commands_in(&pages::read(page));
+    let [develop, .., set_rule, run] = &commands[..] else {
+        panic!("{page} has too few commands: {commands:?}");
+    };
+    let _dev = terminal.develop(develop);
+    terminal.run_until_done(set_rule);
+    let output = terminal.run(run);
+    for line in pages::block(page, "text").lines() {
+        assert!(output.contains(line), "{output}");
+    }
+}
+
+#[test]
 fn the_help_lists_global_options_after_those_of_the_command() {
     let terminal = Terminal::open();
     for command in commands(Scene::Help) {

@@ -61,7 +61,7 @@ pub(crate) fn commands() -> Vec<String> {
     all
 }
 
-fn commands_in(page: &str) -> Vec<String> {
+pub(crate) fn commands_in(page: &str) -> Vec<String> {
     let (mut found, mut language) = (Vec::new(), None);
     for line in page.lines().take_while(|line| *line != GENERATED) {
         match (line.trim_start().strip_prefix("```"), language) {

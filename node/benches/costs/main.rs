@@ -13,7 +13,8 @@ use std::sync::Arc;
 use std::time::Duration;
 use steadfast::clock::RealClock;
 use steadfast::node::{Environment, Node, NodeOptions};
-use steadfast::shard::Shard;
+use steadfast::shard::{Class, Shard};
+use steadfast_engine::Mutation;
 use tokio::runtime::{Builder, Runtime};
 use tokio::sync::oneshot;
 
@@ -63,7 +64,38 @@ async fn run_client(address: &str, shard: &Shard) -> Outcome {
     run_workflows(&mut caller, first..first + CALLS, |_| Ok(())).await?;
     end_phase("preparation")?;
     let counted = |name: &str| end_phase(&format!("{CALLS} {name}"));
-    run_workflows(&mut caller, first + CALLS..first + 2 * CALLS, counted).await
+    run_workflows(&mut caller, first + CALLS..first + 2 * CALLS, counted).await?;
+    let rule = format!(r#"{{"costs": {{"per": "fairnessKey", "running": {CALLS}}}}}"#);
+    let mutation = Mutation::SetConfig {
+        key: "steadfast.workflowLimits".to_owned(),
+        value: Some(rule),
+    };
+    shard.propose(Class::Drains, mutation).await??;
+    end_phase("preparation")?;
+    run_limited(&mut caller, first + 2 * CALLS, counted).await
+}
+
+/// Runs twice as many workflows as the rule has places.
+async fn run_limited(
+    caller: &mut Caller,
+    first: u32,
+    end: impl Fn(&str) -> io::Result<()>,
+) -> Outcome {
+    for (first, outcome) in [(first, "takes"), (first + CALLS, "waits for")] {
+        for number in first..first + CALLS {
+            caller.start(number, calls::QUEUE).await?;
+        }
+        end(&format!("start a workflow that {outcome} a place"))?;
+    }
+    for outcome in ["admit the next", "free its place"] {
+        let tokens = caller.poll_workflow_tasks(CALLS as usize).await?;
+        end_phase("preparation")?;
+        for token in tokens {
+            caller.complete_task(token, calls::result()).await?;
+        }
+        end(&format!("complete a workflow and {outcome}"))?;
+    }
+    Ok(())
 }
 
 /// Takes workflows of one activity through their life, all in step. No poll waits, so each task needs a

@@ -6,6 +6,7 @@
 mod driver;
 mod kills;
 mod lists;
+mod numbered;
 mod schedules;
 mod terminated;
 mod usage;
@@ -110,6 +111,15 @@ pub(crate) struct MoreArgs {
     /// Start and terminate this many workflows instead. Their inputs compress to half
     #[arg(long, env = "STEADFAST_TERMINATED", default_value_t = 0)]
     terminated: u64,
+    /// Give the workflows this many fairness keys in turn, such as to measure a limit for each key
+    #[arg(long, env = "STEADFAST_FAIRNESS_KEYS", default_value_t = 0)]
+    fairness_keys: u64,
+    /// For `cargo xtask bench --limits`: only start or terminate the --workflows
+    #[arg(long, hide = true)]
+    numbered: Option<numbered::Action>,
+    /// The number of the first of the --numbered workflows
+    #[arg(long, hide = true, default_value_t = 0)]
+    first: u64,
     #[command(flatten)]
     remote: super::remote::RemoteArgs,
 }
@@ -195,6 +205,9 @@ async fn bench(mut args: BenchArgs, more: MoreArgs) -> Result<(), Failure> {
         options,
     );
     let client = client.map_err(Failure::failed)?;
+    if let Some(action) = more.numbered {
+        return numbered::run(&client, action, &args, &more).await;
+    }
     if more.terminated > 0 {
         return terminated::run(client, &args, more.terminated).await;
     }
@@ -214,7 +227,7 @@ async fn bench(mut args: BenchArgs, more: MoreArgs) -> Result<(), Failure> {
         let report = lists::run(&client, &args, &more, dev.as_ref()).await?;
         return say_lists(&report, args.output);
     }
-    let driver = Arc::new(Driver::new(client, &args));
+    let driver = Arc::new(Driver::new(client, &args, more.fairness_keys));
     driver.start_pollers().await;
     if args.signals == 0 {
         driver.run(args.warmup, 0).await;

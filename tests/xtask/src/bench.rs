@@ -9,6 +9,7 @@ mod failover;
 mod flame;
 mod growth;
 mod idle;
+mod limits;
 mod lists;
 mod page;
 mod pairs;

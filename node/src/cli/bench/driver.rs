@@ -9,7 +9,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering::Relaxed};
 use std::time::Duration;
-use steadfast_proto::temporal::common::v1::{Payloads, WorkflowType};
+use steadfast_proto::temporal::common::v1::{Payloads, Priority, WorkflowType};
 use steadfast_proto::temporal::history::v1::HistoryEvent;
 use steadfast_proto::temporal::history::v1::history_event::Attributes;
 use steadfast_proto::temporal::taskqueue::v1::TaskQueue;
@@ -38,6 +38,7 @@ const LATENCY_US_MAX: u64 = 60_000_000;
 pub(super) struct Driver {
     client: RawClient,
     args: BenchArgs,
+    fairness_keys: u64,
     task_queue: String,
     sticky: String,
     /// Completed activities of each open run, by run id, as seen in the history.
@@ -74,6 +75,16 @@ pub(super) async fn require_namespace(client: &RawClient) -> Result<(), Failure>
     Ok(())
 }
 
+/// Gives the workflows their fairness keys in turn. Returns `None` without keys.
+pub(super) fn priority(number: u64, fairness_keys: u64) -> Option<Priority> {
+    // As with real tenants, the keys of neighbouring workflows are far apart in the state.
+    let key = number.checked_rem(fairness_keys)?.reverse_bits();
+    Some(Priority {
+        fairness_key: format!("{key:016x}"),
+        ..Default::default()
+    })
+}
+
 fn histogram() -> Mutex<Histogram<u64>> {
     let made = Histogram::new_with_bounds(1, LATENCY_US_MAX, 3);
     Mutex::new(made.unwrap_or_else(|_| unreachable!("the bounds are constant and valid")))
@@ -93,11 +104,12 @@ fn record(histogram: &Mutex<Histogram<u64>>, since: Instant) {
 }
 
 impl Driver {
-    pub(super) fn new(client: RawClient, args: &BenchArgs) -> Driver {
+    pub(super) fn new(client: RawClient, args: &BenchArgs, fairness_keys: u64) -> Driver {
         let task_queue = format!("bench-{}", &Uuid::new_v4().simple().to_string()[..12]);
         Driver {
             client,
             args: args.clone(),
+            fairness_keys,
             sticky: format!("{task_queue}-sticky"),
             task_queue,
             progress: Mutex::default(),
@@ -187,7 +199,7 @@ impl Driver {
     async fn run_one(&self, service: &mut Service, number: u64) {
         let workflow_id = format!("{}-{number}", self.task_queue);
         let began = Instant::now();
-        let Some(run_id) = self.start(service, &workflow_id).await else {
+        let Some(run_id) = self.start(service, &workflow_id, number).await else {
             return;
         };
         record(&self.start, began);
@@ -213,7 +225,7 @@ impl Driver {
         }
     }
 
-    async fn start(&self, service: &mut Service, workflow_id: &str) -> Option<String> {
+    async fn start(&self, service: &mut Service, workflow_id: &str, number: u64) -> Option<String> {
         let request = wire::StartWorkflowExecutionRequest {
             namespace: self.client.namespace().to_string(),
             workflow_id: workflow_id.to_string(),
@@ -225,6 +237,7 @@ impl Driver {
                 ..Default::default()
             }),
             input: Some(self.payload()),
+            priority: priority(number, self.fairness_keys),
             request_id: Uuid::new_v4().to_string(),
             identity: self.client.identity().to_string(),
             ..Default::default()
@@ -242,7 +255,7 @@ impl Driver {
     /// Starts the workflow that receives the signals. Its worker completes each task without a command.
     pub(super) async fn open_signalled(&self) -> Result<(), String> {
         let started = self
-            .start(&mut self.client.service(0), &self.signalled())
+            .start(&mut self.client.service(0), &self.signalled(), 0)
             .await;
         sleep(POLLERS_SETTLE).await;
         match started {

@@ -84,7 +84,7 @@ async fn add(client: &RawClient, number: usize, input_bytes: usize) -> Result<()
     }
 }
 
-async fn retry<T>(call: impl AsyncFn() -> Result<T, Status>) -> Result<(), Status> {
+pub(super) async fn retry<T>(call: impl AsyncFn() -> Result<T, Status>) -> Result<(), Status> {
     let is_overload = |status: &Status| {
         matches!(
             status.code(),

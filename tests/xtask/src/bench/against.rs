@@ -16,7 +16,7 @@ const TURNS_OF_ONE: usize = 4 * TURNS;
 /// Two clusters of one program differ by some percent, so each side has several.
 const CLUSTERS: usize = 3;
 /// After this time a new node has written its first mark, which changes how it reads.
-const SETTLED_AFTER: Duration = Duration::from_secs(40);
+pub(super) const SETTLED_AFTER: Duration = Duration::from_secs(40);
 
 /// Measures the built program beside another one, and prints the medians and their ratios.
 pub(crate) fn run(other: &Path) -> Result<(), String> {

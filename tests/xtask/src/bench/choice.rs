@@ -1,8 +1,8 @@
 //! The options of `cargo xtask bench`, which choose one measurement.
 
 use super::{
-    against, cluster, costs, endurance, failover, flame, growth, lists, page, schedules, sdk,
-    start_dev, strace, targets, temporal,
+    against, cluster, costs, endurance, failover, flame, growth, limits, lists, page, schedules,
+    sdk, start_dev, strace, targets, temporal,
 };
 use crate::moving;
 use std::path::PathBuf;
@@ -40,6 +40,13 @@ pub(crate) struct BenchArgs {
     /// With --against: compare the loads that have targets and the idle nodes
     #[arg(long, requires = "against")]
     targets: bool,
+    /// Only measure what a limit of workflows costs, also beside a million waiting runs; with
+    /// --against, also compare the programs without a rule
+    #[arg(long, conflicts_with_all = [
+        "strace", "endurance", "failover", "schedules", "filled", "sdk", "targets", "temporal",
+        "flame", "security", "import", "growth", "nodes", "workflows",
+    ])]
+    limits: bool,
     /// Only compare three nodes with Temporal's development server, and draw the plot
     #[arg(long, group = "measurement")]
     temporal: bool,
@@ -103,8 +110,11 @@ pub(crate) fn run(args: &BenchArgs) -> Result<(), String> {
             moving::bench(&cluster::program(), &args.import_options)
         }
         _ if args.costs => costs::run(),
+        other if args.limits => limits::run(other.as_deref(), args.quick),
         Some(other) if args.targets => targets::run(other, args.quick),
-        Some(_) if args.quick => Err("--against takes --quick only with --targets".into()),
+        Some(_) if args.quick => {
+            Err("--against takes --quick only with --targets or --limits".into())
+        }
         Some(other) => against::run(other),
         None => super::run_rows(args.quick),
     }

@@ -33,6 +33,18 @@ pub(super) fn measure(nodes: &[Node], period: Duration) -> Result<Vec<Idle>, Str
     nodes.iter().zip(&before).map(idle).collect()
 }
 
+/// Returns the CPU time of all nodes together while some work is done.
+pub(super) fn cpu_during<T>(
+    nodes: &[Node],
+    work: impl FnOnce() -> Result<T, String>,
+) -> Result<Duration, String> {
+    let times = nodes.iter().map(|node| thread_times(node.pid));
+    let before = times.collect::<Result<Vec<_>, _>>()?;
+    work()?;
+    let used = |(node, before): (&Node, _)| Ok(used_between(before, &thread_times(node.pid)?));
+    nodes.iter().zip(&before).map(used).sum()
+}
+
 /// Reads the scheduler's times, because the ticks of a process are too coarse for an idle one.
 fn thread_times(pid: u32) -> Result<ThreadTimes, String> {
     let threads = std::fs::read_dir(format!("/proc/{pid}/task"));

@@ -81,7 +81,7 @@ impl Pairs {
     }
 
     /// Returns the median ratio of side 1 to side 0, and the range of the middle half of the pairs.
-    fn ratios(&self, figure: Figure) -> String {
+    pub(super) fn ratios(&self, figure: Figure) -> String {
         let pairs = self.0[0].iter().zip(&self.0[1]);
         let ratios = pairs.map(|(first, second)| figure(second) / figure(first));
         let [low, median, high] = quartiles(ratios).map(rounded);

@@ -38,7 +38,10 @@ impl Temporal {
     }
 
     /// Starts a cluster with these options, and creates no namespace.
-    pub(crate) async fn with_options(namespace: &'static str, options: &[&str]) -> Option<(Cluster, Self)> {
+    pub(crate) async fn with_options(
+        namespace: &'static str,
+        options: &[&str],
+    ) -> Option<(Cluster, Self)> {
         let program = sdk::folder().unwrap().join("temporal/bin/temporal");
         if !program.exists() {
             report_skipped("Temporal's command line: it comes with micromamba, which is missing");

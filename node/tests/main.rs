@@ -12,6 +12,7 @@ mod client_port;
 mod dev;
 mod documents;
 mod hardship;
+mod limits;
 mod newest_api;
 mod notifications;
 mod one_node;

@@ -4,6 +4,7 @@ use crate::effect::Effect;
 use crate::execution::{Execution, HISTORY_SERVICE};
 use crate::mutation::handler::Source;
 use crate::mutation::{Mutation, Proposed};
+use crate::places::{self, attempts};
 use crate::reply::{Fault, Refusal, Reply, Stop};
 use crate::schema::{self, Schema};
 use crate::tables::{Changes, OverLimit, Tables, WriteSet};
@@ -83,18 +84,26 @@ pub(crate) fn run(
         Some(schema) => Cow::Owned(schema.known_part(mutation)),
         None => Cow::Borrowed(mutation),
     };
-    Ok(match apply_within_limits(set, &mutation) {
-        Ok(reply) => {
-            task_queue::claim_for_unused_polls(set)?;
-            Ok(reply)
-        }
+    let reply = match apply_within_limits(set, &mutation) {
+        Ok(reply) => Ok(reply),
         Err(Stop::Faulted(fault)) => return Err(fault),
         Err(Stop::RefusedWithChanges(refusal)) => Err(refusal),
         Err(Stop::Refused(refusal)) => {
             set.rollback();
+            if matches!(refusal, Refusal::NotFound(_)) {
+                attempts::follow_late_call(set, &mutation)?;
+            }
             Err(refusal)
         }
-    })
+    };
+    attempts::free_ended(set)?;
+    places::admit_freed(set)?;
+    if reply.is_ok() {
+        task_queue::claim_for_unused_polls(set)?;
+        // A claim terminates a run whose history is too long.
+        places::admit_freed(set)?;
+    }
+    Ok(reply)
 }
 
 pub(crate) fn conclude(

@@ -107,6 +107,7 @@ fn put_row(
         history_length: 0,
         history_bytes: 0,
         state_transitions: 0,
+        added: Default::default(),
     };
     let key = keys::visibility_key(&job.run, job.started_at, closed_at);
     set.put(key, Record::Visibility(row));

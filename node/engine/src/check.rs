@@ -11,8 +11,11 @@ mod large_part;
 mod leftovers;
 mod nexus;
 mod nexus_execution;
+mod notification;
 mod outbox;
 mod pending;
+mod places;
+mod retention;
 mod run;
 mod schedule;
 mod search_index;
@@ -78,10 +81,15 @@ fn check_all(tables: &dyn Tables, mut report: Report) -> Result<Vec<String>, Fau
     }
     index::check(tables, &runs, &mut report)?;
     versioning::check(tables, &runs, &mut report)?;
+    places::check(tables, &runs, &mut report)?;
     pending::check_quarantine_index(tables, &mut report)?;
     nexus::check_endpoints(tables, &mut report)?;
     deployment::check(tables, &mut report)?;
     search_index::check(tables, &mut report)?;
+    notification::check(tables, &mut report)?;
+    let workflows = runs.iter().map(|run| &run.run);
+    let standalone = activities.iter().map(|run| &run.run);
+    retention::check(tables, workflows.chain(standalone), &mut report)?;
     Ok(report.violations)
 }
 

@@ -5,7 +5,7 @@ use crate::deployment::VersionId;
 use crate::id::{QueueKey, Reservation, RunRef};
 use crate::mutation::TaskToken;
 use crate::outgoing::Destination;
-use crate::tables::MessageRef;
+use crate::tables::{MessageRef, NotificationRuleRef};
 use crate::time::{Span, Timestamp};
 use bytes::Bytes;
 use steadfast_proto::temporal::failure::v1::Failure;
@@ -70,6 +70,15 @@ pub enum Effect {
     ApiKeyRevoked,
     /// The routing of a queue, or the set of versions that poll it, has changed.
     RoutingChanged(QueueKey),
+    /// An attempt has freed its place: a waiting poller may claim the next activity.
+    PlaceFreed {
+        queue: QueueKey,
+        fairness_key: String,
+    },
+    /// The configuration has other limits of running activities.
+    ActivityLimitsChanged,
+    /// A rule has a new notification: send it.
+    NotificationStored(NotificationRuleRef),
 }
 
 /// How an update ended without an event.

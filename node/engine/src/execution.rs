@@ -23,6 +23,7 @@ mod next_run;
 mod open;
 mod own_search_attributes;
 mod pause;
+mod place;
 mod requests;
 mod reset;
 mod reset_points;
@@ -238,6 +239,7 @@ impl<'set, 'tables> Execution<'set, 'tables> {
         self.write_batches();
         if self.closed_here {
             self.list_external_payloads();
+            self.notify()?;
         }
         let has_other_status = self.is_open() && self.run.status != self.listed_status;
         if self.is_new
@@ -317,6 +319,7 @@ impl<'set, 'tables> Execution<'set, 'tables> {
             history_length: filled(run.next_event_id - 1),
             history_bytes: filled(run.history_bytes),
             state_transitions: filled(run.state_transitions),
+            added: Default::default(),
         };
         let before = (!self.is_new).then_some(self.listed_status);
         visibility::put_row(self.set, row, before, &run.search_attributes)

@@ -23,6 +23,7 @@ pub(crate) mod delete_slice;
 pub(crate) mod delete_workflow_execution;
 pub(crate) mod deliver_message;
 mod drop_call;
+mod end_notifications;
 pub(crate) mod execute_multi_operation;
 pub(crate) mod fail_lost_workflow_task;
 pub(crate) mod fire_due;
@@ -410,6 +411,12 @@ pub enum Mutation {
     },
     /// One step of an import. See [`crate::import`].
     Import(Proto<steadfast_proto::internal::admin::v1::ImportRequest>),
+    /// Removes notifications of one rule. See [`crate::notification`].
+    EndNotifications {
+        rule: crate::tables::NotificationRuleRef,
+        sequences: Vec<u64>,
+        end: crate::notification::NotificationEnd,
+    },
 }
 
 /// One step of a batch job.

@@ -148,6 +148,7 @@ impl<'set, 'tables> NexusExecution<'set, 'tables> {
                 history_length: 0,
                 history_bytes: 0,
                 state_transitions: run.state_transitions,
+                added: Default::default(),
             };
             visibility::put_row(self.set, row, self.listed_status, &run.search_attributes)?;
         }

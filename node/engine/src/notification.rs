@@ -52,7 +52,7 @@ pub(crate) fn store(
     }
     let namespace = run.run.namespace;
     // The source of a held copy still runs its workflows, and reports their ends.
-    if by_number(set, namespace)?.is_none_or(|it| read::is_deleted(&it) || it.is_held()) {
+    if by_number(set, namespace)?.is_none_or(|it| it.is_deleted() || it.is_held()) {
         return Ok(());
     }
     let parent = describe::parent_namespace(run).map(|number| by_number(set, number));

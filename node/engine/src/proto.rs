@@ -52,12 +52,20 @@ pub(crate) fn json_payloads(text: &str) -> Payloads {
 
 /// Encodes the value of a search attribute of the type KeywordList.
 pub(crate) fn keyword_list_payload(values: &[String]) -> Payload {
-    let metadata = [("encoding", "json/plain"), ("type", "KeywordList")];
+    attribute_payload("KeywordList", values.into())
+}
+
+pub(crate) fn keyword_payload(value: &str) -> Payload {
+    attribute_payload("Keyword", value.into())
+}
+
+fn attribute_payload(value_type: &'static str, value: serde_json::Value) -> Payload {
+    let metadata = [("encoding", "json/plain"), ("type", value_type)];
     Payload {
         metadata: metadata
             .map(|(key, value)| (key.to_owned(), value.into()))
             .into(),
-        data: serde_json::Value::from(values).to_string().into(),
+        data: value.to_string().into(),
         ..Payload::default()
     }
 }

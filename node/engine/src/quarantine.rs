@@ -70,6 +70,9 @@ pub(crate) fn set_reason(
         other => return Err(wrong_record(other)),
     };
     reason.clone_into(stored);
+    if let Record::Run(run) = &record {
+        run.follow_in_line(set);
+    }
     set.put(key, record);
     Ok(true)
 }

@@ -59,6 +59,7 @@ fn is_long(tables: &dyn Tables, due: &Due) -> Result<bool, Fault> {
         DueKind::NamespaceDeletion { .. }
             | DueKind::SearchIndex
             | DueKind::Import(_)
+            | DueKind::Admit { .. }
             | DueKind::Repair { .. }
             | DueKind::RepairAll { .. }
             | DueKind::RouteTasks(_)

@@ -201,7 +201,8 @@ rules! {
         "Nexus operations keep their serialization context. A standalone activity can start eagerly.";
     WorkflowLimits 4 "Rules limit the number of running workflows. Further runs wait for a place.";
     ActivityLimits 4 "A task queue can limit the number of its running activities.";
-    LikeInBatches 4 "The filter of a batch job can contain `LIKE`.";
+    LikeInBatches 4 "The filter of a batch job can contain `LIKE` and `SteadfastWaitsFor`.";
+    AttributesInRows 4 "The rows of the lists hold short custom search attributes, for fast sorts.";
     RetentionByStatus 4
         "The retention of a run can depend on its status and type. An older run does not become the current one when a newer one expires.";
     Notifications 4 "The end of a workflow can be posted to an address.";

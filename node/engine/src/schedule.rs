@@ -396,5 +396,6 @@ fn row_of(schedule: &Schedule) -> VisibilityRow {
         history_length: 0,
         history_bytes: 0,
         state_transitions: 0,
+        added: Default::default(),
     }
 }

@@ -26,8 +26,10 @@ mod namespace;
 mod nexus_endpoint;
 mod nexus_operation;
 mod nexus_run;
+mod notification;
 mod outbox;
 mod payload_bytes;
+mod place;
 mod posting;
 mod quarantine;
 mod queue;
@@ -64,10 +66,12 @@ pub use namespace::{EarlierRetention, Namespace, NamespaceFields};
 pub use nexus_endpoint::{NexusEndpoint, NexusEndpointName};
 pub use nexus_operation::{NexusCall, NexusCallState, NexusCancel, NexusOperation};
 pub use nexus_run::{NexusOutcome, NexusRun};
+pub use notification::{Notification, NotificationBacklog, NotificationRuleRef};
 pub use outbox::{
     ExternalTarget, Message, MessageBody, MessageRef, RequestCancelExternal, SignalExternal,
     StartChild,
 };
+pub use place::{CountedAttempt, Place, PlaceCounts};
 pub use posting::Tag;
 pub use queue::{QueueTask, QueueTaskFields};
 pub(crate) use records::Records;
@@ -82,8 +86,8 @@ pub use schedule::{
     ScheduledWorkflow,
 };
 pub use timer::UserTimer;
-pub use update::{Update, UpdateCounts, UpdateState};
-pub use visibility::{SortKey, VisibilityRow};
+pub use update::{Update, UpdateCounts, UpdateFields, UpdateState};
+pub use visibility::{RowAttribute, RowFields, SortKey, VisibilityRow};
 pub(crate) use write_set::OverLimit;
 pub(crate) use write_set::wrong_record;
 pub use write_set::{Changes, WriteSet};
@@ -121,7 +125,16 @@ pub mod keys {
     pub use super::nexus_endpoint::{nexus_endpoint_key, nexus_endpoint_name_key};
     pub use super::nexus_operation::{nexus_operation_key, nexus_operation_prefix};
     pub use super::nexus_run::nexus_input_key;
+    pub(crate) use super::notification::sequence_of_notification;
+    pub use super::notification::{
+        notification_backlog_key, notification_backlogs_prefix, notification_key,
+        notifications_prefix,
+    };
     pub use super::outbox::{message_key, message_of_key, message_ref, outbox_prefix};
+    pub use super::place::{
+        all_waiting_runs_prefix, attempt_key, lane_key, lane_of_waiting_run, place_holders_key,
+        place_total_key, waiting_run_key, waiting_runs_prefix,
+    };
     pub use super::posting::{index_prefix, posting_key, postings_prefix, row_of_posting};
     pub use super::quarantine::{held_key, held_prefix, quarantine_key, quarantine_prefix};
     pub use super::queue::{
@@ -280,6 +293,18 @@ pub enum Record {
     Import(Box<Import>),
     /// The number of an imported run, by its run id.
     ImportedRun(ImportedRun),
+    /// The taken places and the waiting runs of a limit.
+    PlaceCounts(PlaceCounts),
+    /// The number of open runs that share a place.
+    PlaceHolders(u64),
+    /// A run that waits for a place.
+    WaitingRun(RunRef),
+    /// An attempt of an activity that holds a place.
+    CountedAttempt(Box<CountedAttempt>),
+    /// The end of a run, which the receiver of a rule has not taken yet.
+    Notification(Box<Notification>),
+    /// The number of a rule's waiting notifications.
+    NotificationBacklog(NotificationBacklog),
 }
 
 impl Record {
@@ -288,8 +313,10 @@ impl Record {
         match self {
             Self::Run(run) => run.added.encode_to_vec(),
             Self::Activity(activity) => activity.added.encode_to_vec(),
+            Self::Update(update) => update.added.encode_to_vec(),
             Self::QueueTask(task) => task.added.encode_to_vec(),
             Self::Namespace(namespace) => namespace.added.encode_to_vec(),
+            Self::Visibility(row) => row.added.encode_to_vec(),
             Self::Meta(_)
             | Self::Config(_)
             | Self::NamespaceName(_)
@@ -300,8 +327,6 @@ impl Record {
             | Self::Request(_)
             | Self::Due(_)
             | Self::ReadyCall(_)
-            | Self::Visibility(_)
-            | Self::Update(_)
             | Self::OpenUpdate(_)
             | Self::Callback(_)
             | Self::UpdateCallbacks(_)
@@ -320,6 +345,12 @@ impl Record {
             | Self::RoutingChange(_)
             | Self::Import(_)
             | Self::ImportedRun(_)
+            | Self::PlaceCounts(_)
+            | Self::PlaceHolders(_)
+            | Self::WaitingRun(_)
+            | Self::CountedAttempt(_)
+            | Self::Notification(_)
+            | Self::NotificationBacklog(_)
             | Self::Schedule(_)
             | Self::ScheduleProgress(_)
             | Self::BatchJob(_)
@@ -343,8 +374,12 @@ impl Record {
             run.added = RunFields::decode(fields)?;
         } else if let Self::Activity(activity) = self {
             activity.added = ActivityFields::decode(fields)?;
+        } else if let Self::Update(update) = self {
+            update.added = UpdateFields::decode(fields)?;
         } else if let Self::QueueTask(task) = self {
             task.added = QueueTaskFields::decode(fields)?;
+        } else if let Self::Visibility(row) = self {
+            row.added = RowFields::decode(fields)?;
         } else if let Self::Namespace(namespace) = self {
             namespace.added = NamespaceFields::decode(fields)?;
         }

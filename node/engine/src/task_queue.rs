@@ -12,6 +12,7 @@ use crate::execution::Execution;
 use crate::execution::activity::{self, Starter};
 use crate::id::{QueueKey, Reservation, RunRef, TaskKind};
 use crate::owner::AnyOwner;
+use crate::places::attempts::{self, Places};
 use crate::priority;
 use crate::reply::Fault;
 use crate::rules::Rule;
@@ -153,6 +154,9 @@ pub fn claim(
         let Some((key, entry)) = first_entry(set, reservation.queue.list(version.as_ref()))? else {
             return Ok(None);
         };
+        if is_full(set, &reservation.queue, &entry)? {
+            return Ok(None);
+        }
         if let Some(task) = claim_entry(set, reservation, key, entry)? {
             return Ok(Some(task));
         }
@@ -177,7 +181,24 @@ pub(crate) fn claim_number(
         Some(other) => return Err(wrong_record(other)),
         None => return Ok(None),
     };
-    claim_entry(set, reservation, key, entry)
+    if !is_full(set, &reservation.queue, &entry)? {
+        return claim_entry(set, reservation, key, entry);
+    }
+    // Another claim was faster. The leader reads such a queue only forwards, so the activity needs a
+    // new number.
+    set.delete(key);
+    if let Some(mut owner) = AnyOwner::load(set, &entry.run)?
+        && let Some(waiting) = activity::find_claimable(&owner, entry.subject, number)?
+    {
+        activity::queue_again(&mut owner, waiting, entry.queued_at);
+    }
+    set.end_change(&entry.run);
+    Ok(None)
+}
+
+/// Returns whether the limit of running activities holds a task back.
+fn is_full(set: &WriteSet<'_>, queue: &QueueKey, entry: &QueueTask) -> Result<bool, Fault> {
+    Ok(attempts::places(set, queue, &entry.added.fairness_key)? == Places::Full)
 }
 
 /// Removes an entry from its queue, and gives its task to a poll. Returns `None` if the entry is not

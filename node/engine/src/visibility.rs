@@ -9,7 +9,7 @@ use crate::reply::Fault;
 use crate::rules::Rule;
 use crate::start_period::{SHORT, StartPeriod};
 use crate::tables::{
-    DueKind, Key, Record, Tables, Tag, VisibilityRow, WriteSet, keys, wrong_record,
+    DueKind, Key, Record, RowFields, Tables, Tag, VisibilityRow, WriteSet, keys, wrong_record,
 };
 use std::collections::{BTreeMap, BTreeSet};
 use steadfast_proto::temporal::common::v1::Payload;
@@ -35,10 +35,13 @@ pub(crate) fn stored_form(
 /// status in the row so far; `None` if the execution is new.
 pub(crate) fn put_row(
     set: &mut WriteSet<'_>,
-    row: VisibilityRow,
+    mut row: VisibilityRow,
     before: Option<i32>,
     attributes: &SearchAttributes,
 ) -> Result<(), Fault> {
+    if set.follows(Rule::AttributesInRows) {
+        row.added = RowFields::of(attributes);
+    }
     let key = |at| keys::visibility_key(&row.run, row.started_at, at);
     let (open, current) = (key(None), key(row.closed_at));
     if before != Some(row.status) && set.follows(Rule::SearchIndex) {
@@ -90,7 +93,7 @@ pub(crate) fn delete_row(
     Ok(())
 }
 
-/// Changes the postings and the count of an open execution whose search attributes have changed.
+/// Changes the row, the postings and the count of an open execution whose search attributes have changed.
 pub(crate) fn change_attributes(
     set: &mut WriteSet<'_>,
     row: &Key,
@@ -106,6 +109,15 @@ pub(crate) fn change_attributes(
         let counted = [before, after].map(|attributes| Counted::new(row, stored, attributes));
         let [before, after] = counted.map(Some);
         execution_counts::replace(set, before, after)?;
+    }
+    if set.follows(Rule::AttributesInRows)
+        && let copies = RowFields::of(after)
+        && copies != RowFields::of(before)
+        && let Some(Record::Visibility(stored)) = set.get(row)?.as_deref()
+    {
+        let mut changed = stored.clone();
+        changed.added = copies;
+        set.put(row.clone(), Record::Visibility(changed));
     }
     let (before, after) = (attribute_tags(before), attribute_tags(after));
     for tag in before.difference(&after) {

@@ -6,11 +6,13 @@ mod callback;
 mod child_text;
 mod commands;
 mod deployment;
+mod ends;
 mod event_text;
 mod external;
 mod namespace;
 mod nexus;
 mod nexus_execution;
+mod places;
 mod schedule;
 mod show;
 mod standalone;
@@ -154,7 +156,7 @@ fn step(script: &mut Script, args: &Args, below: &[String]) {
         "describe_namespace" => namespace::describe(script, args),
         "config" => namespace::config(script, args),
         "purge" => namespace::purge(script, args),
-        _ => nexus::step(script, args),
+        _ => ends::step(script, args),
     }
     args.finish();
 }
@@ -209,7 +211,10 @@ impl Script {
             | Effect::WorkflowTaskEnded { .. }
             | Effect::DueAt(_)
             | Effect::CallReady(_)
+            | Effect::NotificationStored(_)
             | Effect::ApiKeyRevoked
+            | Effect::PlaceFreed { .. }
+            | Effect::ActivityLimitsChanged
             | Effect::BatchJobStarted
             | Effect::RoutingChanged(_)
             | Effect::QueueConfigChanged { .. }

@@ -10,6 +10,7 @@ mod effect;
 mod load;
 pub(crate) mod matching;
 pub(crate) mod nexus_tasks;
+mod notifications;
 mod outbox;
 pub mod outgoing;
 mod poll;
@@ -26,10 +27,12 @@ pub(crate) use matching::DirectTask;
 pub(crate) use poll::Found;
 pub use poll::Polled;
 
+use crate::notification::Secrets;
 use crate::shard::{
     self, Claimed, Core, Duties, Machine, Office, Shard, ShardLoops, ShardParts, Work,
 };
 use crate::telemetry::Page;
+use arc_swap::ArcSwapOption;
 use futures::future::BoxFuture;
 use std::any::Any;
 use std::sync::{Arc, OnceLock};
@@ -44,6 +47,7 @@ pub(crate) struct Leader {
     alarm: timers::Alarm,
     outbox: outbox::Outbox,
     calls: outgoing::Calls,
+    notifications: notifications::Notifications,
     pub(crate) nexus_tasks: nexus_tasks::NexusTasks,
     batch_jobs: batch::BatchJobs,
     pub(crate) workers: workers::Workers,
@@ -63,6 +67,7 @@ struct LeaderDuties {
     /// These calls outlive the office: every node applies what they wait for.
     updates: updates::Updates,
     outbound: OnceLock<Arc<dyn outgoing::Outbound>>,
+    notification_secrets: ArcSwapOption<Secrets>,
     /// Only a test server has this.
     time_skipping: OnceLock<time_skipping::TimeSkipping>,
 }
@@ -84,6 +89,7 @@ impl Duties for LeaderDuties {
             alarm: timers::Alarm::default(),
             outbox: outbox::Outbox::default(),
             calls: outgoing::Calls::default(),
+            notifications: notifications::Notifications::default(),
             nexus_tasks: nexus_tasks::NexusTasks::new(core.sizes.request_bytes()),
             batch_jobs: batch::BatchJobs::default(),
             workers: workers::Workers::new(core.sizes.worker_bytes),
@@ -97,6 +103,7 @@ impl Duties for LeaderDuties {
             Box::pin(timers::run(core, office)),
             Box::pin(outbox::run(core, office)),
             Box::pin(outgoing::run(core, office)),
+            Box::pin(notifications::run(core, office)),
             Box::pin(batch::run(core, office)),
             Box::pin(shard::propose_marks(core, office)),
             Box::pin(shard::watch_lost_tasks(core, office)),
@@ -171,6 +178,7 @@ impl Duties for LeaderDuties {
         page.gauge("nexus_queues_without_worker", calls.unserved_queues as u64);
         page.gauge("outgoing_calls_in_flight", calls.in_flight as u64);
         page.gauge("outgoing_breakers_open", calls.open_breakers as u64);
+        notifications::render(core, page);
     }
 }
 
@@ -196,6 +204,10 @@ impl Shard {
     pub fn set_outbound(&self, outbound: Arc<dyn outgoing::Outbound>) {
         let is_first = LeaderDuties::of(&self.core).outbound.set(outbound).is_ok();
         assert!(is_first, "a node has one way out");
+    }
+
+    pub(crate) fn notification_secrets(&self) -> &ArcSwapOption<Secrets> {
+        &LeaderDuties::of(&self.core).notification_secrets
     }
 
     pub(crate) fn time_skipping(&self) -> Option<&time_skipping::TimeSkipping> {

@@ -22,6 +22,7 @@ mod exchange;
 mod forwarded;
 mod item;
 mod lead;
+pub(crate) mod limits;
 mod loops;
 mod lost_tasks;
 mod mark;

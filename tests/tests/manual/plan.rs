@@ -90,12 +90,20 @@ const NOT_RUN: &[(&str, &str)] = &[
     ("cargo xtask", BUILDS),
     ("cargo run", BUILDS),
     (
+        "steadfast cluster config set steadfast.notifications",
+        "it would call a host outside; the tests `notifications` set such rules",
+    ),
+    (
         "steadfast import",
         "it needs a second server; `cargo xtask check-moving` runs it",
     ),
     (
         "cargo new greeter",
         "the test `hello_world` runs this project's program",
+    ),
+    (
+        "venv/bin/python tenants.py",
+        "`the_python_example_limits_each_tenant` runs it beside its files",
     ),
     ("python3 -m venv venv", INSTALLS),
     ("venv/bin/pip install temporalio", INSTALLS),

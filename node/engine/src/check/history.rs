@@ -100,7 +100,8 @@ fn check_end(run: &Run, events: &[HistoryEvent], name: &impl Fn() -> String, rep
         });
         return;
     }
-    if run.workflow_task.is_some() || run.first_task_pending || run.is_paused() {
+    let waits = run.first_task_pending || run.is_paused() || run.awaited_place().is_some();
+    if run.workflow_task.is_some() || waits {
         return;
     }
     let last = events.iter().rev().find(|event| !is_command_event(event));

@@ -161,6 +161,8 @@ fn is_due_item_current(
         | DueKind::NamespaceDeletion { .. }
         | DueKind::SearchIndex
         | DueKind::Import(_)
+        | DueKind::Admit { .. }
+        | DueKind::CheckAttempt(_)
         | DueKind::RouteTasks(_)
         | DueKind::Drainage(_)
         | DueKind::RepairAll { .. } => false,

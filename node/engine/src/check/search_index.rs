@@ -6,7 +6,7 @@ use crate::read::namespace;
 use crate::reply::Fault;
 use crate::rules::Rule;
 use crate::tables::keys::{execution_count_key, execution_counts};
-use crate::tables::{Key, Record, Tables, VisibilityRow, keys};
+use crate::tables::{Key, Record, RowFields, Tables, VisibilityRow, keys};
 use crate::visibility::{stored_attributes, tags};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -30,6 +30,10 @@ pub(super) fn check(tables: &dyn Tables, report: &mut Report) -> Result<(), Faul
         let Some(attributes) = stored_attributes(tables, &row.run)? else {
             continue;
         };
+        let is_current = [RowFields::default(), RowFields::of(&attributes)].contains(&row.added);
+        report.require(is_current, || {
+            format!("{}: its row has other search attributes", row.run.id)
+        });
         let count = execution_count_key(&row, row.status, shown(&attributes));
         *counts.entry(count).or_default() += 1;
         for tag in tags(&row, &attributes) {

@@ -79,7 +79,7 @@ pub(super) fn apply(
         activity::store_undispatched(execution, pending);
         completion.scheduled_activities.push((event_id, eager));
     } else if eager {
-        let task = activity::start_eagerly(execution, pending, &completion.request.identity);
+        let task = activity::start_eagerly(execution, pending, &completion.request.identity)?;
         completion.eager_activities.push(task);
     } else {
         activity::dispatch(execution, pending)?;

@@ -31,6 +31,7 @@ impl Execution<'_, '_> {
         assert!(self.is_open(), "a run closes once");
         self.end_task();
         self.end_versioning();
+        self.leave_place(closing.status)?;
         self.drop_buffered()?;
         self.send_close_messages(&closing.event.attributes, &closing.new_execution_run_id)?;
         if closing.new_execution_run_id.is_empty() && !self.leaves_schedule {
@@ -58,9 +59,18 @@ impl Execution<'_, '_> {
             new_execution_run_id: closing.new_execution_run_id,
             event_id,
         });
-        retention::begin(self.set, &self.run.run)?;
+        retention::begin_workflow(self.set, &mut self.run)?;
         self.closed_here = true;
         Ok(())
+    }
+
+    /// Stores the notifications of a run that has closed here. Call it after the last event is written.
+    pub(super) fn notify(&mut self) -> Result<(), Fault> {
+        let is_last = |close: &CloseState| close.new_execution_run_id.is_empty();
+        // `leaves_schedule` says that a reset continues this very chain.
+        let ends_chain = self.run.close.as_ref().is_some_and(is_last) && !self.leaves_schedule;
+        let rules = &self.limits.features.notifications;
+        crate::notification::store(self.set, rules, &self.run, ends_chain)
     }
 
     fn disarm_timers(&mut self) -> Result<(), Fault> {

@@ -47,6 +47,7 @@ impl Execution<'_, '_> {
             ..PauseFields::default()
         });
         self.note_pause(Attributes::WorkflowExecutionPausedEventAttributes(event))?;
+        self.run.follow_in_line(self.set);
         Ok(self.finish()?)
     }
 
@@ -64,6 +65,7 @@ impl Execution<'_, '_> {
         }
         self.run.status = Status::Running.into();
         self.note_pause(Attributes::WorkflowExecutionUnpausedEventAttributes(event))?;
+        self.run.follow_in_line(self.set);
         // As in Temporal, this ends a start delay.
         self.schedule_first_workflow_task()?;
         let (run, has_activities) = (self.run.run.clone(), self.run.pending_activities > 0);

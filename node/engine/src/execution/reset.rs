@@ -61,6 +61,7 @@ impl<'set, 'tables> Execution<'set, 'tables> {
             return Err(Refusal::InvalidArgument(text).into());
         }
         let mut execution = Self::open_fork(set, fork)?;
+        execution.take_place_after_reset(fork.base)?;
         let mut pending = Pending::default();
         let mut bytes = 0_usize;
         let base = fork.base;

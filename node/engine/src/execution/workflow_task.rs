@@ -64,7 +64,7 @@ const GROWTH_MAX: Span = Span::seconds(600);
 
 impl Execution<'_, '_> {
     /// Schedules a workflow task unless one is pending, the run is closed or paused, or its first
-    /// task still waits. Flushes buffered events before. [`Execution::finish`] dispatches or queues the task.
+    /// task still waits for its time or for a place. Flushes buffered events before. [`Execution::finish`] dispatches or queues the task.
     pub fn schedule_workflow_task(&mut self) -> Result<(), Fault> {
         let now = self.set.now;
         self.schedule_workflow_task_since(now)
@@ -91,7 +91,7 @@ impl Execution<'_, '_> {
             self.flush_buffered()?;
             self.run.workflow_task_attempt = 1;
         }
-        if self.run.is_paused() {
+        if self.run.is_paused() || !self.obtain_place()? {
             return Ok(());
         }
         let attempt = self.run.workflow_task_attempt.max(1);

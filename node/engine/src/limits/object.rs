@@ -56,9 +56,8 @@ impl<'a> Object<'a> {
     /// As [`Self::objects`], for fields whose names are the names of rules.
     pub(crate) fn rules(&self, limit: usize) -> Result<Vec<(&'a str, Self)>, String> {
         let is_allowed = |byte: u8| byte.is_ascii_alphanumeric() || b"-_.".contains(&byte);
-        let is_valid = |name: &str| {
-            (1..=NAME_BYTES_MAX).contains(&name.len()) && name.bytes().all(is_allowed)
-        };
+        let is_valid =
+            |name: &str| (1..=NAME_BYTES_MAX).contains(&name.len()) && name.bytes().all(is_allowed);
         if let Some(name) = self.names().find(|name| !is_valid(name)) {
             let text = "the name of a rule has 1 to 64 letters, digits, \"-\", \"_\" or \".\"";
             return Err(self.problem(name, text));

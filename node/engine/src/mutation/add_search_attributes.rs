@@ -4,7 +4,9 @@ use super::handler::{Handler, Source};
 use super::settings_size;
 use crate::execution::namespace_of;
 use crate::namespace;
+use crate::places::WAITS_FOR;
 use crate::reply::{Refusal, Reply, Stop};
+use crate::rules::Rule;
 use crate::tables::{Tables, WriteSet};
 
 pub(super) struct AddSearchAttributes<'a> {
@@ -28,6 +30,11 @@ impl Handler for AddSearchAttributes<'_> {
         if attributes.is_empty() {
             let text = "SearchAttributes are not set on request.";
             return Err(Refusal::InvalidArgument(text.to_owned()).into());
+        }
+        if attributes.iter().any(|(name, _)| name == WAITS_FOR) && set.follows(Rule::WorkflowLimits)
+        {
+            let text = format!("Search attribute {WAITS_FOR} is reserved by system.");
+            return Err(Refusal::InvalidArgument(text).into());
         }
         let mut namespace = namespace_of(set, namespace)?;
         namespace::add_search_attributes(&mut namespace, attributes)?;

@@ -77,10 +77,14 @@ fn is_retention_over(
     run: &RunRef,
     closed_at: Timestamp,
 ) -> Result<bool, Fault> {
+    let own = match set.follows(crate::rules::Rule::RetentionByStatus) {
+        true => crate::retention::own(set, run)?.and_then(|own| own.retention),
+        false => None,
+    };
     Ok(match set.namespace(run.namespace)? {
         Some(namespace) => {
             namespace.state == i32::from(NamespaceState::Deleted)
-                || closed_at.after(namespace.retention) <= set.now
+                || closed_at.after(own.unwrap_or(namespace.retention)) <= set.now
         }
         None => true,
     })

@@ -14,6 +14,7 @@ use crate::namespace;
 use crate::nexus;
 use crate::outgoing::{self, CallRef};
 use crate::owner::{AnyOwner, Owner};
+use crate::places;
 use crate::quarantine;
 use crate::read;
 use crate::repair;
@@ -68,6 +69,10 @@ impl FireDue<'_> {
             visibility::continue_index(set)?;
         } else if let DueKind::Import(work) = due.kind {
             crate::import::fire(set, &due.run, work)?;
+        } else if let DueKind::Admit { from, end } = due.kind {
+            places::admit_range(set, from, end)?;
+        } else if let DueKind::CheckAttempt(attempt) = &due.kind {
+            places::attempts::check(set, attempt)?;
         } else if let DueKind::RouteTasks(tasks) = due.kind {
             routing::backlog::route(set, tasks)?;
         } else if let DueKind::Repair { from } = due.kind {
@@ -145,6 +150,8 @@ impl Handler for FireDue<'_> {
             | DueKind::CallRetry { .. }
             | DueKind::Repair { .. }
             | DueKind::Import(_)
+            | DueKind::Admit { .. }
+            | DueKind::CheckAttempt(_)
             | DueKind::RepairAll { .. } => Ok(Vec::new()),
         }
     }
@@ -152,6 +159,7 @@ impl Handler for FireDue<'_> {
 
 /// Deletes an execution whose retention has passed. Returns whether records are left.
 fn fire_retention(set: &mut WriteSet<'_>, run: &RunRef) -> Result<bool, Fault> {
+    crate::retention::expire(set, run)?;
     match run.kind {
         ExecutionKind::Workflow => super::delete_workflow_execution::fire_retention(set, run),
         ExecutionKind::NexusOperation => crate::nexus_execution::delete(set, run).map(|()| false),
@@ -220,6 +228,8 @@ fn fire(mut execution: Execution<'_, '_>, key: &Key, due: Due) -> Result<(), Fau
         | DueKind::Repair { .. }
         | DueKind::NexusTimeout { .. }
         | DueKind::Import(_)
+        | DueKind::Admit { .. }
+        | DueKind::CheckAttempt(_)
         | DueKind::RepairAll { .. } => Ok(()),
     }
 }

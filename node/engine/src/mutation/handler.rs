@@ -4,6 +4,7 @@
 //! [`Handler`], and add it to the list at the end of this file.
 
 use super::Mutation;
+use super::set_config::SetConfig;
 use crate::id::{QueueKey, RunRef};
 use crate::reply::{Fault, Refusal, Reply, Stop};
 use crate::routing;
@@ -52,8 +53,13 @@ impl Mutation {
     /// # Errors
     /// A refusal that names the limit.
     pub fn admit(&self, tables: &dyn Tables) -> Result<(), Refusal> {
-        match self
-            .check(tables)
+        let of_config = if let Self::SetConfig { key, value } = self {
+            SetConfig { key, value }.admit(tables)
+        } else {
+            Ok(())
+        };
+        match of_config
+            .and_then(|()| self.check(tables))
             .and_then(|()| routing::admit(self, tables))
         {
             Err(Stop::Refused(refusal) | Stop::RefusedWithChanges(refusal)) => Err(refusal),
@@ -186,4 +192,5 @@ handlers! {
     pause_workflow_execution::PauseWorkflowExecution { target, event }
     unpause_workflow_execution::UnpauseWorkflowExecution { target, event }
     import::Import(request)
+    end_notifications::EndNotifications { rule, sequences, end }
 }

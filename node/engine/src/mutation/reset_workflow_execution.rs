@@ -47,7 +47,11 @@ impl Handler for ResetWorkflowExecution<'_> {
         let named = request.workflow_execution.clone().unwrap_or_default();
         let (number, workflow_id) = (namespace.number, &named.workflow_id);
         let base = read::resolve(&*set, number, workflow_id, &named.run_id)??;
-        let current = read::resolve(&*set, number, workflow_id, "")??;
+        let current = match read::resolve(&*set, number, workflow_id, "")? {
+            // The newest run has expired, so the base is closed, and no run ends here.
+            Err(_) if set.follows(Rule::RetentionByStatus) => base.clone(),
+            found => found?,
+        };
         if let Some(run_id) = find_repeated(set, &current, &request.request_id)? {
             return Ok(Reply::Reset { run_id });
         }

@@ -314,10 +314,11 @@ fn hand_out_activities(
         let Some(pending) = activity::load(execution, event_id)? else {
             continue;
         };
-        if !eager || !execution.stays_with_worker(completion.request) {
+        let eager = eager && execution.stays_with_worker(completion.request);
+        if !eager || !activity::may_start_at_once(execution, &pending)? {
             activity::dispatch(execution, pending)?;
         } else if execution.is_open() {
-            let task = activity::start_eagerly(execution, pending, &completion.request.identity);
+            let task = activity::start_eagerly(execution, pending, &completion.request.identity)?;
             completion.eager_activities.push(task);
         }
     }

@@ -4,8 +4,10 @@ use super::handler::{Handler, Source};
 use super::settings_size;
 use crate::budget::{self, BUDGET_KEY, MUTATION_STEPS};
 use crate::limits::{
-    Resolved, check_entries, check_value, is_checked_by_shell, is_never_zero, limits_of, rule_of_key,
+    Resolved, check_entries, check_value, is_checked_by_shell, is_never_zero, limits_of,
+    rule_of_key,
 };
+use crate::places;
 use crate::read::namespace;
 use crate::reply::{Refusal, Reply, Stop};
 use crate::rules::Rule;
@@ -29,16 +31,14 @@ impl Handler for SetConfig<'_> {
         if !meta.follows(Rule::ScopedConfig) {
             self.check_plain_value()?;
         }
-        if let Some(rule) = rule_of_key(self.key).filter(|_| self.value.is_some()) {
-            meta.require(rule, self.key)?;
-        }
-        if let Some(json) = self
-            .value
-            .as_ref()
-            .filter(|_| is_checked_by_shell(self.key))
+
+        if let Some(json) = self.value
+            && rule_of_key(self.key) == Some(Rule::WorkflowLimits)
+            && meta.follows(Rule::WorkflowLimits)
         {
-            check_entries(self.key, json).map_err(Refusal::InvalidArgument)?;
+            places::read::check_attributes(tables, self.key, json)?;
         }
+
         settings_size::check(tables, self, "the dynamic configuration")
     }
 
@@ -50,6 +50,21 @@ impl Handler for SetConfig<'_> {
 }
 
 impl SetConfig<'_> {
+    /// Refuses what `apply` must store, because older programs with the same engine version do not
+    /// know the key. `apply` calls `check` too, so only the leader calls this.
+    pub(super) fn admit(&self, tables: &dyn Tables) -> Result<(), Stop> {
+        let Some(json) = self.value else {
+            return Ok(());
+        };
+        if let Some(rule) = rule_of_key(self.key) {
+            namespace::meta(tables)?.require(rule, self.key)?;
+        }
+        if is_checked_by_shell(self.key) {
+            check_entries(self.key, json).map_err(Refusal::InvalidArgument)?;
+        }
+        Ok(())
+    }
+
     fn check_plain_value(&self) -> Result<(), Refusal> {
         if let Some(json) = self.value
             && self.key.eq_ignore_ascii_case(BUDGET_KEY)
@@ -77,22 +92,27 @@ pub(super) fn change_config<'a>(
     changes: impl IntoIterator<Item = (&'a str, Option<&'a str>)>,
 ) -> Result<(), Stop> {
     let is_scoped = set.follows(Rule::ScopedConfig);
-    let is_known = |key| rule_of_key(key).is_none_or(|rule| set.follows(rule));
+    let meta = set.meta.clone();
+    let is_known = |key| rule_of_key(key).is_none_or(|rule| meta.follows(rule));
     let check = |key, json| match is_scoped && is_known(key) && !is_checked_by_shell(key) {
         true => check_entries(key, json),
         false => check_value(key, json),
     };
     let mut raw = namespace::settings(set)?;
+    let mut changed = Vec::new();
     for (key, json) in changes {
+        changed.push(key);
         // Temporal ignores the case of keys.
         raw.retain(|known, _| !known.eq_ignore_ascii_case(key));
         if let Some(json) = json {
             check(key, json).map_err(Refusal::InvalidArgument)?;
             raw.insert(key.to_owned(), json.to_owned());
         }
+        places::follow_config(set, key)?;
     }
     check_key_count(raw.len())?;
     write_config(set, raw);
+    crate::retention::check_minimum(set, &changed)?;
     Ok(())
 }
 

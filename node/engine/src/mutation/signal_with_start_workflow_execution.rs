@@ -87,6 +87,7 @@ impl Handler for SignalWithStartWorkflowExecution<'_> {
                 let mut execution = open_new_run(set, new_run)?;
                 add_signal(&mut execution, signal(request))?;
                 execution.schedule_workflow_task()?;
+                execution.check_line_length()?;
                 let answer = reply(&execution, &namespace, request, true);
                 execution.finish()?;
                 Ok(answer)

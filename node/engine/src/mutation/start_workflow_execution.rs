@@ -67,6 +67,7 @@ impl Handler for StartWorkflowExecution<'_> {
                 }
                 let mut execution = open_new_run(set, new_run)?;
                 execution.schedule_workflow_task()?;
+                execution.check_line_length()?;
                 let eager = if execution.run_started_eagerly() {
                     Some(AssignedTask::Workflow(
                         execution.start_workflow_task_inline(&request.identity, false)?,
@@ -93,6 +94,9 @@ impl Handler for StartWorkflowExecution<'_> {
 /// Returns whether the task of an eager start still runs. Later tasks belong to other workers.
 fn has_eager_task(execution: &Execution<'_, '_>) -> bool {
     let task = execution.run.workflow_task.as_ref();
+    // After a wait for a place, a poll gets the first task.
+    let has_waited = execution.run.taken_place().is_some_and(|it| it.turn != 0);
+    let task = task.filter(|_| !has_waited);
     task.is_some_and(|task| task.attempt == 1 && task.started_event_id == EAGER_STARTED_EVENT_ID)
 }
 

@@ -71,7 +71,17 @@ impl ActivityTarget {
         }
     }
 
-    /// Returns the queue of the workflow task that follows when the activity ends.
+    /// Returns the queue whose next activity gets the place of this one.
+    fn limited_queue(&self, tables: &dyn Tables) -> Result<Option<QueueKey>, Fault> {
+        let Self::Token(token) = self else {
+            return Ok(None);
+        };
+        let found = read::target::activity(tables, &token.run, token.scheduled_event_id)?;
+        let counted = found.filter(|activity| activity.added.holds_place);
+        Ok(counted.map(|activity| activity.queue(token.run.namespace)))
+    }
+
+    /// Returns the queues of the tasks that can start when the activity ends.
     pub(super) fn next_queue(&self, tables: &dyn Tables) -> Result<Vec<QueueKey>, Fault> {
         let run = match self {
             Self::Token(token) => read::run(tables, &token.run)?,
@@ -82,7 +92,9 @@ impl ActivityTarget {
                 ..
             } => find_run(tables, namespace, workflow_id, run_id)?,
         };
-        Ok(next_queue(run))
+        let mut queues = next_queue(run);
+        queues.extend(self.limited_queue(tables)?);
+        Ok(queues)
     }
 }
 

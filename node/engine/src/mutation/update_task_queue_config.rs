@@ -5,16 +5,21 @@ use crate::effect::Effect;
 use crate::execution::namespace_of;
 use crate::id::{QueueKey, TaskKind};
 use crate::proto::Proto;
+use crate::read::namespace::meta;
 use crate::read::queue;
 use crate::reply::{Refusal, Reply, Stop};
 use crate::rules::Rule;
-use crate::tables::{Record, WriteSet, keys};
+use crate::tables::{Record, Tables, WriteSet, keys};
 use crate::time::Timestamp;
 use std::collections::BTreeSet;
 use steadfast_proto::temporal::enums::v1::TaskQueueType;
-use steadfast_proto::temporal::taskqueue::v1::{ConfigMetadata, RateLimitConfig, TaskQueueConfig};
+use steadfast_proto::temporal::taskqueue::v1::{
+    ConcurrencyLimitConfig, ConfigMetadata, RateLimitConfig, TaskQueueConfig,
+};
 use steadfast_proto::temporal::workflowservice::v1::UpdateTaskQueueConfigRequest;
-use steadfast_proto::temporal::workflowservice::v1::update_task_queue_config_request::RateLimitUpdate;
+use steadfast_proto::temporal::workflowservice::v1::update_task_queue_config_request::{
+    ConcurrencyLimitUpdate, RateLimitUpdate,
+};
 
 /// Limits the fairness keys with a weight of their own.
 const WEIGHTS_MAX: usize = 1_000;
@@ -27,6 +32,14 @@ pub(super) struct UpdateTaskQueueConfig<'a>(pub(super) &'a UpdateTaskQueueConfig
 
 impl Handler for UpdateTaskQueueConfig<'_> {
     const SOURCE: Source = Source::Shell;
+
+    /// Older engine versions drop the new field, and the caller would believe that a limit is set.
+    fn check(&self, tables: &dyn Tables) -> Result<(), Stop> {
+        if self.0.update_queue_concurrency_limit.is_some() {
+            meta(tables)?.require(Rule::ActivityLimits, "a concurrency limit")?;
+        }
+        Ok(())
+    }
 
     fn apply(&self, set: &mut WriteSet<'_>) -> Result<Reply, Stop> {
         let Self(request) = *self;
@@ -88,12 +101,13 @@ pub fn changed(
                 "RequestsPerSecond for {field} rate limit must be non-negative."
             ));
         }
-        if update.reason.len().max(request.identity.len()) > TEXT_BYTES_MAX {
-            return invalid(format!(
-                "Reason or identity exceeds the limit of {TEXT_BYTES_MAX} bytes."
-            ));
-        }
-        *stored = Some(limit(update, &request.identity, now));
+        *stored = Some(RateLimitConfig {
+            rate_limit: update.rate_limit,
+            metadata: Some(metadata(&update.reason, request, now)?),
+        });
+    }
+    if let Some(update) = &request.update_queue_concurrency_limit {
+        config.queue_concurrency_limit = Some(concurrency_limit(update, request, now)?);
     }
     let unset: BTreeSet<&String> = request.unset_fairness_weight_overrides.iter().collect();
     for (key, weight) in &request.set_fairness_weight_overrides {
@@ -124,16 +138,45 @@ pub fn changed(
     Ok(config)
 }
 
-/// Returns a limit as it is stored. Without a rate, only the description of the change stays.
-fn limit(update: &RateLimitUpdate, identity: &str, now: Timestamp) -> RateLimitConfig {
-    RateLimitConfig {
-        rate_limit: update.rate_limit,
-        metadata: Some(ConfigMetadata {
-            reason: update.reason.clone(),
-            update_identity: identity.to_owned(),
-            update_time: Some(now.to_proto()),
-        }),
+fn concurrency_limit(
+    update: &ConcurrencyLimitUpdate,
+    request: &UpdateTaskQueueConfigRequest,
+    now: Timestamp,
+) -> Result<ConcurrencyLimitConfig, Refusal> {
+    let invalid = |text: &str| Err(Refusal::InvalidArgument(text.to_owned()));
+    if request.task_queue_type() != TaskQueueType::Activity {
+        return invalid(
+            "update_queue_concurrency_limit: only a task queue of the type Activity takes this \
+             limit. To limit workflows, set steadfast.workflowLimits.",
+        );
     }
+    if update
+        .concurrency_limit
+        .is_some_and(|it| it.concurrent_tasks < 0)
+    {
+        return invalid("update_queue_concurrency_limit: concurrent_tasks must not be negative.");
+    }
+    Ok(ConcurrencyLimitConfig {
+        concurrency_limit: update.concurrency_limit,
+        metadata: Some(metadata(&update.reason, request, now)?),
+    })
+}
+
+/// Describes a change of a limit. This stays when the limit is removed.
+fn metadata(
+    reason: &str,
+    request: &UpdateTaskQueueConfigRequest,
+    now: Timestamp,
+) -> Result<ConfigMetadata, Refusal> {
+    if reason.len().max(request.identity.len()) > TEXT_BYTES_MAX {
+        let text = format!("Reason or identity exceeds the limit of {TEXT_BYTES_MAX} bytes.");
+        return Err(Refusal::InvalidArgument(text));
+    }
+    Ok(ConfigMetadata {
+        reason: reason.to_owned(),
+        update_identity: request.identity.clone(),
+        update_time: Some(now.to_proto()),
+    })
 }
 
 /// Refuses the configuration of another cluster if no request could set it here.
@@ -144,8 +187,14 @@ pub(crate) fn check_imported(config: &TaskQueueConfig, kind: i32) -> Result<(), 
             reason: String::new(),
         })
     };
+    let concurrency = config.queue_concurrency_limit.as_ref();
+    let concurrency = concurrency.and_then(|it| it.concurrency_limit);
     let request = UpdateTaskQueueConfigRequest {
         task_queue_type: kind,
+        update_queue_concurrency_limit: concurrency.map(|limit| ConcurrencyLimitUpdate {
+            concurrency_limit: Some(limit),
+            reason: String::new(),
+        }),
         update_queue_rate_limit: update(&config.queue_rate_limit)
             .filter(|it| it.rate_limit.is_some()),
         update_fairness_key_rate_limit_default: update(&config.fairness_keys_rate_limit_default)

@@ -121,6 +121,7 @@ fn apply_options(
     options: &WorkflowExecutionOptions,
 ) -> Result<(), Fault> {
     execution.run.priority = options.priority.clone().map(Proto);
+    execution.run.follow_priority(execution.set);
     execution.set_override(options.versioning_override.clone())
 }
 

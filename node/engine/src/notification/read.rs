@@ -7,12 +7,11 @@ use crate::namespace::SYSTEM_NAMESPACE;
 use crate::read::namespace::{by_number, page, with_config};
 use crate::reply::Fault;
 use crate::tables::{
-    Limits, Namespace, NotificationBacklog, NotificationRuleRef, Record, Records, Tables, keys,
-    wrong_record,
+    Limits, NotificationBacklog, NotificationRuleRef, Record, Records, Tables, keys, wrong_record,
 };
 use std::collections::BTreeSet;
 use std::ops::Range;
-use steadfast_proto::temporal::enums::v1::NamespaceState;
+
 use steadfast_proto::temporal::workflow::v1::WorkflowExecutionInfo;
 
 /// Limits the namespaces that are in memory at once.
@@ -27,16 +26,12 @@ pub struct Receiver {
     pub url: String,
 }
 
-pub(super) fn is_deleted(namespace: &Namespace) -> bool {
-    namespace.state == i32::from(NamespaceState::Deleted)
-}
-
 /// Returns `None` if the rule is removed, or its namespace is deleted.
 pub fn receiver(
     tables: &dyn Tables,
     rule: &NotificationRuleRef,
 ) -> Result<Option<Receiver>, Fault> {
-    let Some(namespace) = by_number(tables, rule.namespace)?.filter(|it| !is_deleted(it)) else {
+    let Some(namespace) = by_number(tables, rule.namespace)?.filter(|it| !it.is_deleted()) else {
         return Ok(None);
     };
     with_config(tables, |config| {
@@ -72,7 +67,7 @@ pub fn receivers_of_value(
     {
         after = last.number;
         let used = slice.iter();
-        let used = used.filter(|it| !is_deleted(it) && it.name != SYSTEM_NAMESPACE);
+        let used = used.filter(|it| !it.is_deleted() && it.name != SYSTEM_NAMESPACE);
         names.extend(used.map(|it| it.name.clone()));
     }
     // A value that no namespace uses yet is checked too.

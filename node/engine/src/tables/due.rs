@@ -104,6 +104,13 @@ pub enum DueKind {
         from: Key,
     },
     Import(ImportWork),
+    /// The waiting runs under these keys get the free places. The item belongs to no run.
+    Admit {
+        from: Key,
+        end: Key,
+    },
+    /// The counted attempt under this key may lose its place. The item belongs to no run.
+    CheckAttempt(Key),
 }
 
 impl DueKind {
@@ -189,6 +196,8 @@ pub fn due_key(at: Timestamp, run: &RunRef, kind: &DueKind) -> Key {
             .raw(&tasks.from)
             .raw(&tasks.end),
         DueKind::RouteActivities { from } => writer.byte(26).raw(from),
+        DueKind::Admit { from, end } => writer.byte(60).raw(from).raw(end),
+        DueKind::CheckAttempt(key) => writer.byte(61).raw(key),
         DueKind::Import(ImportWork::Release) => writer.byte(50),
         DueKind::Import(ImportWork::Schedule) => writer.byte(51),
         DueKind::Import(ImportWork::DropParts { upload }) => writer.byte(52).u64(*upload),

@@ -56,6 +56,12 @@ pub(crate) mod index_family {
     pub(crate) const IMPORT: u8 = 21;
     pub(crate) const IMPORTED_RUN: u8 = 22;
     pub(crate) const IMPORT_PART: u8 = 23;
+    pub(crate) const PLACE_COUNTS: u8 = 24;
+    pub(crate) const PLACE_HOLDERS: u8 = 25;
+    pub(crate) const WAITING_RUN: u8 = 26;
+    pub(crate) const COUNTED_ATTEMPT: u8 = 27;
+    pub(crate) const NOTIFICATION: u8 = 30;
+    pub(crate) const NOTIFICATION_BACKLOG: u8 = 31;
 }
 
 #[derive(Debug)]
@@ -195,6 +201,7 @@ pub const QUEUE_PREFIXES: &[&[u8]] = &[
     &[INDEXES, index_family::DUE],
     &[INDEXES, index_family::QUEUE],
     &[INDEXES, index_family::OUTBOX],
+    &[INDEXES, index_family::WAITING_RUN],
 ];
 
 /// Returns the length of the [`execution_prefix`] with which a key begins. The filters of the state

@@ -35,7 +35,8 @@ pub struct Namespace {
 }
 
 impl Namespace {
-    pub(crate) fn is_deleted(&self) -> bool {
+    #[must_use]
+    pub fn is_deleted(&self) -> bool {
         self.state == i32::from(NamespaceState::Deleted)
     }
 }

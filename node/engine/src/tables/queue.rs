@@ -115,7 +115,7 @@ pub fn list_of_key(key: &[u8]) -> Option<(QueueKey, Option<VersionId>, u64)> {
     Some((queue, version, u64::from_be_bytes(*number)))
 }
 
-fn split_text(bytes: &[u8]) -> Option<(&str, &[u8])> {
+pub(super) fn split_text(bytes: &[u8]) -> Option<(&str, &[u8])> {
     let (length, rest) = bytes.split_first_chunk()?;
     let (text, rest) = rest.split_at_checked(usize::from(u16::from_be_bytes(*length)))?;
     Some((std::str::from_utf8(text).ok()?, rest))

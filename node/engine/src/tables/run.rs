@@ -12,6 +12,7 @@ use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use steadfast_proto::temporal::common::v1 as common;
 use steadfast_proto::temporal::failure::v1::Failure;
+use steadfast_proto::temporal::nexus::v1::PropagatedSerializationContext;
 use steadfast_proto::temporal::sdk::v1::UserMetadata;
 use steadfast_proto::temporal::workflow::v1::VersioningOverride;
 
@@ -180,6 +181,9 @@ pub struct RunFields {
     /// The sum of their sizes.
     #[prost(int64, tag = "15")]
     pub external_payload_bytes: i64,
+    /// The Nexus operation whose handler started the chain. Callers need it to decode the result.
+    #[prost(message, optional, boxed, tag = "45")]
+    pub nexus_context: Option<Box<PropagatedSerializationContext>>,
     #[prost(uint64, tag = "40")]
     pub pending_nexus_operations: u64,
     /// `None` if no worker of the run has named a deployment, and the run has inherited no version.
@@ -191,6 +195,15 @@ pub struct RunFields {
     /// See [`large_part`](super::large_part).
     #[prost(btree_map = "uint32, uint64", tag = "60")]
     pub parts_apart: super::large_part::PartSizes,
+    /// Set once the run has asked for a place under a limit.
+    #[prost(message, optional, boxed, tag = "70")]
+    pub place: Option<Box<super::Place>>,
+    /// The retention that a rule gave at the close, in nanoseconds; 0 for that of the namespace.
+    #[prost(int64, tag = "75")]
+    pub retention: i64,
+    /// A newer run of the id has expired, so only its run id finds this run.
+    #[prost(bool, tag = "76")]
+    pub is_replaced: bool,
 }
 
 /// Answer to the last accepted completion of a workflow task.

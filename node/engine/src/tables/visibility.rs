@@ -4,10 +4,11 @@
 use super::key::{INDEXES, Key, KeyWriter, index_family};
 use crate::id::{Division, ExecutionKind, NamespaceNumber, RunRef};
 use crate::time::Timestamp;
+use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
-/// The data of a run that filters and lists need. Memo and search attributes are in the run's
-/// record.
+/// The data of a run that filters and lists need. The memo and all search attributes are in the
+/// run's record.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct VisibilityRow {
     pub run: RunRef,
@@ -29,6 +30,27 @@ pub struct VisibilityRow {
     pub history_bytes: i64,
     /// Set when the run closes.
     pub state_transitions: i64,
+    #[serde(skip)]
+    pub added: RowFields,
+}
+
+/// Fields of a row that came after the first release. Tags must never be reused.
+#[derive(Clone, PartialEq, Eq, prost::Message)]
+pub struct RowFields {
+    /// Copies of short custom search attributes. A sort or a filter by them reads no run.
+    #[prost(message, repeated, tag = "1")]
+    pub attributes: Vec<RowAttribute>,
+    /// The execution has no other custom search attributes.
+    #[prost(bool, tag = "2")]
+    pub has_all_attributes: bool,
+}
+
+#[derive(Clone, PartialEq, Eq, prost::Message)]
+pub struct RowAttribute {
+    #[prost(bytes = "bytes", tag = "1")]
+    pub name: Bytes,
+    #[prost(bytes = "bytes", tag = "2")]
+    pub json: Bytes,
 }
 
 #[must_use]

@@ -7,13 +7,14 @@ use super::{Config, Due, DueKind, Key, Meta, Namespace, Record, Run, Tables, key
 use crate::budget::{Budget, MUTATION_STEPS};
 use crate::effect::Effect;
 use crate::id::{ExecutionKind, NamespaceNumber, Reservation, RunRef};
+use crate::places::Lane;
 use crate::reply::Fault;
 use crate::rules::Rule;
 use crate::schema::Schema;
 use crate::time::Timestamp;
 use crate::transition::Transition;
 use std::cell::RefCell;
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::{Arc, LazyLock};
 
 /// Records to write (`Some`) and to delete (`None`), by key.
@@ -46,6 +47,10 @@ pub struct WriteSet<'tables> {
     pub(crate) transitions: Vec<(&'static Transition, &'static str)>,
     /// Waiting polls that have no task yet.
     pub reservations: Vec<Reservation>,
+    /// The lanes in which a waiting run may get a place at the end of the mutation.
+    pub(crate) changed_lanes: BTreeSet<Lane>,
+    /// The keys of the counted attempts that have ended, and whose places are not free yet.
+    pub(crate) ended_attempts: Vec<Key>,
     /// What happens to a run whose history exceeds a limit.
     pub(crate) over_limit: OverLimit,
     /// The older messages of Temporal that the engine version in force uses; `None` if it uses the
@@ -116,6 +121,8 @@ impl<'tables> WriteSet<'tables> {
             effects,
             transitions: Vec::new(),
             reservations,
+            changed_lanes: BTreeSet::new(),
+            ended_attempts: Vec::new(),
             over_limit: OverLimit::EndHere,
             older_schema: None,
             budget: Budget::new(MUTATION_STEPS),
@@ -390,6 +397,8 @@ impl<'tables> WriteSet<'tables> {
         self.changes.clear();
         self.effects.clear();
         self.transitions.clear();
+        self.changed_lanes.clear();
+        self.ended_attempts.clear();
         self.reservations.clone_from(&self.reservations_before);
         self.meta = self.meta_before.clone();
         self.meta.applied_at = self.now;

@@ -36,7 +36,7 @@ impl Walk {
         if let Some(mutation) = self.import_step().or_else(|| self.nexus_mutation()) {
             return mutation;
         }
-        if let Some(mutation) = self.callback_or_pause() {
+        if let Some(mutation) = self.callback_or_pause().or_else(|| self.end_mutation()) {
             return mutation;
         }
         match self.draw(1_000) {

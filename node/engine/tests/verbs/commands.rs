@@ -133,6 +133,7 @@ fn schedule_activity(args: &Args) -> ScheduleActivityTaskCommandAttributes {
         heartbeat_timeout: args.span("heartbeat"),
         retry_policy: retry_policy(args),
         request_eager_execution: args.has("eager"),
+        priority: super::places::priority(args),
         ..Default::default()
     }
 }

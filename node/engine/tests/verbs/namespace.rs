@@ -104,12 +104,14 @@ pub(super) fn queue_config(script: &mut Script, args: &Args) {
         }),
         reason: "a test".to_owned(),
     });
+    let concurrency = super::places::concurrency(args);
     let weights = data(args).into_iter();
     let request = wire::UpdateTaskQueueConfigRequest {
         namespace: "default".to_owned(),
         task_queue: args.name_or("q"),
         task_queue_type: TaskQueueType::Activity.into(),
         update_queue_rate_limit: rate,
+        update_queue_concurrency_limit: concurrency,
         set_fairness_weight_overrides: weights
             .map(|(key, weight)| {
                 let key = key.trim_start_matches("weight.").to_owned();

@@ -5,7 +5,7 @@ use steadfast_engine::Reply;
 use steadfast_engine::mutation::{ExecutionTarget, Mutation};
 use steadfast_engine::proto::Proto;
 use steadfast_proto::temporal::common::v1::{
-     RetryPolicy, SearchAttributes, WorkflowExecution, WorkflowType,
+    RetryPolicy, SearchAttributes, WorkflowExecution, WorkflowType,
 };
 use steadfast_proto::temporal::history::v1::WorkflowExecutionPausedEventAttributes;
 use steadfast_proto::temporal::nexus::v1::PropagatedSerializationContext;

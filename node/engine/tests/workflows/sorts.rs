@@ -1,6 +1,7 @@
 //! Sorted lists and `LIKE`. All pages together equal a plain model.
 
 mod model;
+mod rows;
 
 use crate::workflows::cost::Counted;
 use crate::workflows::requests::setting;

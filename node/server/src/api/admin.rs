@@ -251,6 +251,13 @@ pub(super) async fn set_config(
 ) -> Result<wire::SetConfigResponse, Status> {
     note(&request, &request.get_ref().key);
     let wire::SetConfigRequest { key, value } = request.into_inner();
+    // A follower refuses the proposal, and its own secrets do not count.
+    if let Some(json) = value.as_ref().filter(|_| api.shard.is_leader()) {
+        let obstacle = crate::notification::find_obstacle(&api.shard, &key, json);
+        if let Some(why) = obstacle.map_err(|fault| convert_fault(&fault))? {
+            return Err(Status::invalid_argument(why));
+        }
+    }
     let mutation = Mutation::SetConfig { key, value };
     api.propose_without_reply(Class::Drains, mutation).await?;
     Ok(wire::SetConfigResponse {})

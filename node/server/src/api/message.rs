@@ -57,6 +57,7 @@ pub(crate) async fn query_workflow(
             ..Default::default()
         });
     }
+    run.check_not_waiting().map_err(convert_refusal)?;
     let query = request.query.unwrap_or_default();
     let deadline = call.query_deadline();
     ready(&run, api.shard.known_time(), deadline)?;

@@ -9,7 +9,7 @@ use super::rpc::{Kind, Rpc, Service, answered, rpcs};
 use super::unimplemented::{DEPLOYMENTS, VERSION_RULES, VERSION_SETS, denied, namespaced, plain};
 use super::{
     Api, activity_execution, activity_operations, activity_task, admin, api_key, batch, count,
-    deployment, execution, history, message, namespace, nexus_endpoint, nexus_execution,
+    deployment, execution, history, limits, message, namespace, nexus_endpoint, nexus_execution,
     nexus_task, operator_service, pause, quarantine, schedule, system, task_queue, task_queue_list,
     test_service, update, update_with_start, visibility, worker, worker_list, workflow_options,
     workflow_task,
@@ -209,6 +209,7 @@ rpcs! { ADMIN = Admin, AdminService for AdminApi in own, Response::new;
     revoke_api_key(RevokeApiKeyRequest) -> RevokeApiKeyResponse: Write, SystemAdmin, ApiKeys = api_key::revoke_api_key;
     get_api_key(GetApiKeyRequest) -> GetApiKeyResponse: Local, Peer = api_key::get_api_key;
     list_task_queues(ListTaskQueuesRequest) -> ListTaskQueuesResponse: List, Reader = task_queue_list::list_task_queues;
+    describe_limits(DescribeLimitsRequest) -> DescribeLimitsResponse: List, Reader = limits::describe_limits;
     overview(OverviewRequest) -> OverviewResponse: Local, SystemReader = admin::overview;
     import(ImportRequest) -> ImportResponse: Write, SystemAdmin, Imports = import::import;
     describe_import(DescribeImportRequest) -> DescribeImportResponse: Read, SystemAdmin, Imports = import::describe_import;

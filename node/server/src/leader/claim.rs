@@ -5,9 +5,10 @@
 //! such a mutation needs no claim of its own.
 
 use super::Leader;
-use super::matching::{BacklogScan, Claim};
+use super::matching::{BacklogScan, Claim, Sharing};
 use crate::shard::{Core, Office, View};
 use steadfast_engine::id::QueueKey;
+use steadfast_engine::places::read::{activity_limit, running_activities};
 use steadfast_engine::read::{namespace, queue};
 use steadfast_engine::rules::Rule;
 use steadfast_engine::{Fault, Mutation};
@@ -22,6 +23,20 @@ pub(super) fn request(office: &Office, queue: &QueueKey) {
     if Leader::of(office).matching.request_backlog_scan(queue) {
         office.look_at(queue.clone());
     }
+}
+
+/// Requests a look at each queue with waiting polls.
+pub(super) fn request_all(office: &Office) {
+    let (_, queues) = Leader::of(office).matching.waiting();
+    for queue in queues {
+        request(office, &queue);
+    }
+}
+
+/// Requests a look at a queue in which an activity has freed its place.
+pub(super) fn free_place(office: &Office, queue: &QueueKey, fairness_key: String) {
+    Leader::of(office).matching.free_place(queue, fairness_key);
+    request(office, queue);
 }
 
 /// Holds waiting polls for the queued tasks that no pending claim will take.
@@ -48,14 +63,29 @@ fn find_claims(
 ) -> Result<Vec<Claim>, Fault> {
     let (matching, view) = (&Leader::of(office).matching, core.view());
     let claims_max = core.sizes.batch(CLAIMS_MAX);
-    let is_fair = is_fair(&view, queue)?;
-    if let Some(fair) = matching.claim_by_fairness(queue, is_fair, before, &view, claims_max)? {
+    let limit = activity_limit(&view, queue)?;
+    let mut free_places = usize::MAX;
+    if let Some(most) = limit.running {
+        let free = most.saturating_sub(running_activities(&view, queue, None)?);
+        let free = usize::try_from(free).unwrap_or(usize::MAX);
+        free_places = free.saturating_sub(matching.claims_in(queue));
+    }
+    // A freed place and the end of a claim both request the next look.
+    if free_places == 0 {
+        return Ok(Vec::new());
+    }
+    let sharing = Sharing {
+        is_fair: is_fair(&view, queue)?,
+        key_places: limit.per_fairness_key,
+    };
+    let limits = (claims_max, free_places);
+    if let Some(fair) = matching.claim_by_fairness(queue, sharing, before, &view, limits)? {
         if fair.has_more {
             request(office, queue);
         }
         return Ok(fair.claims);
     }
-    let limit = before.claims + before.waiting.min(claims_max);
+    let limit = before.claims + before.waiting.min(claims_max).min(free_places);
     let backlog = queue::list_backlog(&view, queue.list(before.version.as_ref()), limit)?;
     Ok(matching.finish_backlog_scan(queue, before, backlog.count))
 }

@@ -46,38 +46,43 @@ pub(super) fn release(
                 _,
             ) => end_worker(core, led.map(|it| it.1), &queues, &instance_key, &identity),
             (Effect::ApiKeyRevoked, _) => core.report_revocation(),
-            (Effect::RoutingChanged(queue), Some((_, leader))) => {
-                leader.route_direct(&|| core.view(), &queue)
-            }
-            (Effect::TaskQueued { queue, version }, Some((office, leader))) => {
-                leader.matching.task_queued(queue.list(version.as_ref()));
-                claim::request(office, &queue);
-            }
-            (Effect::WorkflowTaskEnded { run }, Some((_, leader))) => {
-                leader.queries.recheck(&run);
-            }
-            (Effect::DueAt(at), Some((_, leader))) => leader.alarm.wake_if_earlier(at),
-            (Effect::CallReady(destination), Some((_, leader))) => leader.calls.wake(destination),
-            (Effect::OutboxReady(_), Some((_, leader))) => leader.outbox.wake(),
-            (Effect::QueueConfigChanged { queue }, Some((_, leader))) => {
-                queues::limit_rate(core, leader, &queue);
-            }
-            (Effect::BatchJobStarted, Some((_, leader))) => leader.batch_jobs.wake(),
-            (Effect::DeleteRun(run), Some((_, leader))) => leader.alarm.add_deletion(run),
+            (effect, Some((office, _))) => wake_leader(core, office, effect),
             // A leader finds this work in the state when it begins.
-            (
-                Effect::TaskQueued { .. }
-                | Effect::WorkflowTaskEnded { .. }
-                | Effect::DueAt(_)
-                | Effect::OutboxReady(_)
-                | Effect::CallReady(_)
-                | Effect::DeleteRun(_)
-                | Effect::BatchJobStarted
-                | Effect::RoutingChanged(_)
-                | Effect::QueueConfigChanged { .. },
-                None,
-            ) => {}
+            (_, None) => {}
         }
+    }
+}
+
+/// Carries out an effect that concerns only the leader.
+fn wake_leader(core: &Core, office: &Office, effect: Effect) {
+    let leader = Leader::of(office);
+    match effect {
+        Effect::RoutingChanged(queue) => leader.route_direct(&|| core.view(), &queue),
+        Effect::TaskQueued { queue, version } => {
+            leader.matching.task_queued(queue.list(version.as_ref()));
+            claim::request(office, &queue);
+        }
+        Effect::WorkflowTaskEnded { run } => leader.queries.recheck(&run),
+        Effect::DueAt(at) => leader.alarm.wake_if_earlier(at),
+        Effect::CallReady(destination) => leader.calls.wake(destination),
+        Effect::NotificationStored(rule) => leader.notifications.wake(rule),
+        Effect::OutboxReady(_) => leader.outbox.wake(),
+        Effect::QueueConfigChanged { queue } => {
+            queues::limit_rate(core, leader, &queue);
+            claim::request(office, &queue);
+        }
+        Effect::PlaceFreed {
+            queue,
+            fairness_key,
+        } => claim::free_place(office, &queue, fairness_key),
+        Effect::ActivityLimitsChanged => claim::request_all(office),
+        Effect::BatchJobStarted => leader.batch_jobs.wake(),
+        Effect::DeleteRun(run) => leader.alarm.add_deletion(run),
+        Effect::TaskAssigned { .. }
+        | Effect::RunChanged { .. }
+        | Effect::UpdateChanged { .. }
+        | Effect::WorkerShutDown { .. }
+        | Effect::ApiKeyRevoked => unreachable!("each node carries out {effect:?}"),
     }
 }
 

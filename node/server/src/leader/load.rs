@@ -7,7 +7,7 @@
 use super::Leader;
 use crate::shard::{Core, Office, Shard, View};
 use std::collections::BTreeMap;
-use steadfast_engine::read::queue;
+use steadfast_engine::places::read::has_startable_task;
 use steadfast_engine::tables::keys::{due_prefix, due_time, prefix_end};
 use steadfast_engine::tables::{DueKind, Record, Tables};
 use steadfast_engine::{Fault, Timestamp, resume};
@@ -88,9 +88,10 @@ fn is_busy(core: &Core, office: &Office) -> Result<bool, Fault> {
         return Ok(true);
     }
     for queue in leader.matching.waiting().1 {
-        // A task for a version without a poll waits for the clock, like any task without a worker.
+        // A task for a version without a poll waits for the clock, like any task without a worker. So
+        // does an activity without a free place.
         for version in leader.matching.waiting_versions(&queue) {
-            if queue::list_backlog(&view, queue.list(version.as_ref()), 1)?.count > 0 {
+            if has_startable_task(&view, queue.list(version.as_ref()))? {
                 return Ok(true);
             }
         }

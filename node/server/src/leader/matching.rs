@@ -14,13 +14,14 @@ mod direct;
 mod fair_claims;
 mod fairness;
 mod key_limits;
+mod key_places;
 mod line;
 mod pollers;
 mod rates;
 
 pub(crate) use claims::{BacklogScan, Claim};
 pub(crate) use direct::DirectTask;
-pub(crate) use fairness::FairnessSettings;
+pub(crate) use fairness::{FairnessSettings, Sharing};
 pub(crate) use pollers::RecentPollers;
 pub(crate) use rates::TaskRates;
 
@@ -108,6 +109,8 @@ struct State {
     ignores_versions: bool,
     /// How often backlogs were dropped because they must be read again.
     backlogs_dropped: u64,
+    /// The fairness keys whose activities have freed a place since the last look at their queue.
+    freed: BTreeMap<QueueKey, BTreeSet<String>>,
 }
 
 impl Matching {
@@ -305,8 +308,12 @@ impl Matching {
         });
         state.limited = limited;
         let State {
-            lines, backlogs, ..
+            lines,
+            backlogs,
+            freed,
+            ..
         } = &mut *state;
+        freed.retain(|queue, _| lines.contains_key(queue) || backlogs.contains_key(queue));
         backlogs.retain(|queue, lists| {
             let is_claimed = lines.get(queue).is_some_and(|line| !line.claims.is_empty());
             lists.retain(|_, backlog| is_claimed || !backlog.is_idle());

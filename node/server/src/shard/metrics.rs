@@ -73,6 +73,7 @@ pub(super) fn render(core: &Core, page: &mut Page) {
     }
     render_node(core, page);
     work_metrics::render_backlogs(core, page);
+    super::limits::render(core, page);
 }
 
 fn render_peers(peers: &[PeerProgress], last_log: u64, leads: bool, page: &mut Page) {

@@ -58,10 +58,7 @@ impl state::Record for StateRecord {
             Record::Schedule(schedule) => 2_048 + schedule.payload_bytes(),
             Record::ScheduleProgress(progress) => 1_024 + progress.payload_bytes(),
             Record::BatchJob(job) => 1_024 + job.request.0.encoded_len(),
-            Record::Update(update) => {
-                let request = update.request.as_ref();
-                512 + request.map_or(0, |request| request.0.encoded_len())
-            }
+            Record::Update(it) => 512 + it.request.as_deref().map_or(0, Message::encoded_len),
             Record::NexusEndpoint(endpoint) => 512 + endpoint.spec.encoded_len(),
             Record::NexusOperation(operation) => 1_024 + operation.variable_bytes(),
             Record::Message(message) => 1_024 + message.payload_bytes(),
@@ -69,14 +66,14 @@ impl state::Record for StateRecord {
             Record::Deployment(deployment) => 1_024 + 128 * deployment.build_ids.len(),
             Record::DeploymentVersion(version) => {
                 let metadata = version.metadata.as_ref().map_or(0, |it| it.encoded_len());
-                let compute = version
-                    .compute_config
-                    .as_ref()
-                    .map_or(0, |it| it.encoded_len());
+                let compute = version.compute_config.as_ref();
+                let compute = compute.map_or(0, |it| it.encoded_len());
                 1_024 + 128 * version.queues.len() + metadata + compute
             }
             Record::Import(import) => 1_024 + 64 * import.endpoints.len(),
+            Record::Visibility(row) => 256 + 3 * row.added.encoded_len(),
             Record::QueueVersions(versions) => 256 * versions.len(),
+            Record::Notification(notification) => 1_024 + notification.workflow.encoded_len(),
             Record::Callback(callback) => {
                 let failure = callback.update_failure.as_ref();
                 1_024 + callback.target.encoded_len() + failure.map_or(0, |it| it.encoded_len())
@@ -100,13 +97,17 @@ impl state::Record for StateRecord {
             | Record::Due(_)
             | Record::ReadyCall(_)
             | Record::QueueTask(_)
-            | Record::Visibility(_)
             | Record::OpenUpdate(_)
             | Record::ClosedQueue(_)
             | Record::Quarantine(_)
             | Record::PinnedRun(_)
             | Record::RoutingChange(_)
             | Record::ImportedRun(_)
+            | Record::PlaceCounts(_)
+            | Record::PlaceHolders(_)
+            | Record::WaitingRun(_)
+            | Record::CountedAttempt(_)
+            | Record::NotificationBacklog(_)
             | Record::IndexProgress(_) => 256,
             Record::Posting | Record::ExecutionCount(_) => 0,
         };

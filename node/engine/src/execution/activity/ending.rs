@@ -4,6 +4,7 @@ use super::operate::is_operated_alone;
 use super::{clear_start, finish_reset, put, table, timeout};
 use crate::id::ExecutionKind;
 use crate::owner::{ActivityEnd, Owner};
+use crate::places::attempts;
 use crate::proto::Proto;
 use crate::reply::Fault;
 use crate::retry;
@@ -124,6 +125,7 @@ fn end<'tables>(
         .set_mut()
         .record_transition(transition, activity.state.name());
     withdraw(owner, activity);
+    attempts::end(owner, activity);
     owner.end_activity(activity, end)
 }
 
@@ -159,6 +161,7 @@ pub(super) fn retry<'tables>(
         Err(retry_state) => return Err((activity, retry_state)),
     };
     timeout::disarm_worker_timeouts(owner, &mut activity);
+    attempts::end(owner, &mut activity);
     let until = now.after(wait);
     activity.last_failure = failure
         .map(|failure| {

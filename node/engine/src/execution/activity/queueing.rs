@@ -5,13 +5,15 @@ use super::{Starter, claim, put, queue_of, timeout};
 use crate::deployment::VersionId;
 use crate::effect::{AssignedTask, Effect};
 use crate::owner::{AnyOwner, Owner};
+use crate::places::attempts::{self, Places};
 use crate::reply::Fault;
 use crate::tables::{
     Activity, ActivityState, DueKind, Key, Record, RoutingTarget, keys, wrong_record,
 };
 use crate::task_queue::{self, NewTask};
 use crate::time::{Span, Timestamp};
-use crate::{priority, routing};
+use crate::{priority, read, routing};
+use steadfast_planted::{Bug, planted};
 
 /// Limits the activities of a run that one mutation routes again.
 const ACTIVITIES_MAX: usize = 64;
@@ -33,6 +35,8 @@ pub(crate) fn dispatch<'tables>(
     // Only a claim begins a transition.
     let reservation = match transition_before(owner, version.as_ref())? {
         Some(_) => None,
+        None if owner.set().reservations.is_empty() => None,
+        None if !may_start_at_once(owner, &activity)? => None,
         None => {
             let list = queue.list(version.as_ref());
             task_queue::take_reservation(owner.set_mut(), list, priority.as_ref())?
@@ -41,7 +45,7 @@ pub(crate) fn dispatch<'tables>(
     if let Some(reservation) = reservation {
         // The claim counts as a separate state transition, as when a poll claims the task.
         owner.count_transition();
-        let task = claim(owner, activity, Starter::from(&reservation));
+        let task = claim(owner, activity, Starter::from(&reservation))?;
         let task = Box::new(AssignedTask::Activity(task));
         let effect = Effect::TaskAssigned { reservation, task };
         owner.set_mut().effects.push(effect);
@@ -50,6 +54,31 @@ pub(crate) fn dispatch<'tables>(
     let now = owner.set().now;
     push(owner, activity, version, now);
     Ok(())
+}
+
+/// Returns whether the limit of its queue lets an activity start without a wait in that queue.
+pub(crate) fn may_start_at_once<'tables>(
+    owner: &impl Owner<'tables>,
+    activity: &Activity,
+) -> Result<bool, Fault> {
+    let (set, queue) = (owner.set(), queue_of(owner, activity));
+    let key = attempts::fairness_key(owner, activity);
+    Ok(match attempts::places(set, &queue, &key)? {
+        Places::Unlimited => true,
+        // The waiting activities get the places first.
+        Places::Free => read::queue::backlog(set, &queue, 1)?.count == 0,
+        Places::Full => planted(Bug::AttemptBeyondLimit),
+    })
+}
+
+/// Gives a waiting activity a new number in its list. The caller has removed its entry.
+pub(crate) fn queue_again<'tables>(
+    owner: &mut impl Owner<'tables>,
+    activity: Box<Activity>,
+    queued_at: Timestamp,
+) {
+    let version = activity.added.queued_for.clone();
+    push(owner, activity, version, queued_at);
 }
 
 fn push<'tables>(
@@ -126,7 +155,7 @@ pub(crate) fn claim_for_version(
             route_again(execution, activity, version)?;
             None
         }
-        (Some(_) | None, owner) => Some(AssignedTask::Activity(claim(owner, activity, starter))),
+        (Some(_) | None, owner) => Some(AssignedTask::Activity(claim(owner, activity, starter)?)),
     };
     owner.finish()?;
     Ok(task)

@@ -142,10 +142,18 @@ pub(super) fn request_cancel(
     let target = &request.target;
     let cause = match find_target(set, source, target)? {
         Ok(run) => {
+            // A child that waits for a place closes at once. SDKs expect the result before that end.
+            let answers_first = set.follows(Rule::WorkflowLimits);
+            if answers_first {
+                send_result(set, source, initiated_event_id, target, 0);
+            }
             if let Some(execution) = load_open_run(set, &run)? {
                 let reason_and_id = (request.reason.as_str(), target.request_id.as_str());
                 let by = source_execution(source, target);
                 parent_closed::request_cancel(execution, by, initiated_event_id, reason_and_id)?;
+            }
+            if answers_first {
+                return Ok(());
             }
             0
         }

@@ -267,6 +267,10 @@ impl Attribute {
                 Ok(Some(Value::Bool(candidate.is_paused_schedule()?)))
             }
             AttributeSource::Stored(name) => {
+                if let Some(json) = candidate.row().added.json(name) {
+                    candidate.work.spend(json.len() as u64 / 4);
+                    return Ok(Value::from_json(json, self.value_type));
+                }
                 let payload = candidate.search_attribute(name)?;
                 Ok(payload.and_then(|payload| Value::from_json(&payload.data, self.value_type)))
             }

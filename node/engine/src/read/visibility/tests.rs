@@ -59,6 +59,7 @@ fn tables() -> Memory {
             history_length: 5,
             history_bytes: 100,
             state_transitions: 3,
+            added: Default::default(),
         };
         let key = visibility_key(&row.run, started_at, closed_at);
         memory.0.insert(key, Arc::new(Record::Visibility(row)));

@@ -128,6 +128,7 @@ fn row_of(
         history_length: 0,
         history_bytes: 0,
         state_transitions: 0,
+        added: Default::default(),
     })
 }
 

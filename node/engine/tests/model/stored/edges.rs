@@ -10,9 +10,10 @@ use steadfast_engine::resume;
 use steadfast_engine::time::Span;
 use steadfast_proto::temporal::command::v1::command::Attributes;
 use steadfast_proto::temporal::command::v1::{
-    Command, FailWorkflowExecutionCommandAttributes, StartTimerCommandAttributes,
+    Command, FailWorkflowExecutionCommandAttributes, ScheduleActivityTaskCommandAttributes,
+    StartTimerCommandAttributes,
 };
-use steadfast_proto::temporal::common::v1::{WorkflowExecution, WorkflowType};
+use steadfast_proto::temporal::common::v1::{ActivityType, WorkflowExecution, WorkflowType};
 use steadfast_proto::temporal::enums::v1::CommandType;
 use steadfast_proto::temporal::failure::v1::Failure;
 use steadfast_proto::temporal::schedule::v1::ScheduleSpec;
@@ -25,6 +26,28 @@ pub(super) fn add(walk: &mut Walk) {
     exclude_a_year(walk);
     sleep_beside_many_timers(walk);
     reset_with_large_signals(walk);
+    hold_places(walk);
+}
+
+fn hold_places(walk: &mut Walk) {
+    for key in ["steadfast.workflowLimits", "steadfast.queueConcurrency"] {
+        let value = Some(r#"{"edges": {"running": 1}}"#.to_owned());
+        let key = key.to_owned();
+        walk.propose(Mutation::SetConfig { key, value });
+    }
+    start(walk, "holds", "");
+    let attributes = ScheduleActivityTaskCommandAttributes {
+        activity_id: "counted".into(),
+        activity_type: Some(ActivityType { name: "act".into() }),
+        task_queue: queue("edges"),
+        start_to_close_timeout: seconds(60),
+        request_eager_execution: true,
+        ..Default::default()
+    };
+    let attributes = Attributes::ScheduleActivityTaskCommandAttributes(attributes);
+    let schedule = command(CommandType::ScheduleActivityTask, attributes);
+    complete(walk, vec![schedule]);
+    start(walk, "waits", "");
 }
 
 fn close_beside_a_fired_timer(walk: &mut Walk) {

@@ -87,6 +87,7 @@ impl Matching {
     /// poll is first, so the versions take turns under a rate limit.
     pub(crate) fn begin_backlog_scans(&self, queue: &QueueKey) -> Vec<BacklogScan> {
         let mut state = self.lock();
+        state.apply_freed_places(queue);
         let Some(line) = state.lines.get_mut(queue) else {
             return Vec::new();
         };
@@ -139,6 +140,13 @@ impl Matching {
         let state = self.lock();
         let line = state.lines.get(list.queue);
         line.map_or(0, |line| line.claims_of(list.version))
+    }
+
+    /// Returns the number of claims that have not ended, in all lists of a queue.
+    pub(crate) fn claims_in(&self, queue: &QueueKey) -> usize {
+        let state = self.lock();
+        let claims = state.lines.get(queue).into_iter().flat_map(|it| &it.claims);
+        claims.map(|(_, count)| count).sum()
     }
 
     /// Records the end of a claim. Returns true when the caller should scan the backlog again: a

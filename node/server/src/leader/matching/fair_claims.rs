@@ -1,9 +1,11 @@
 //! Gives tasks to waiting polls in the order that the fairness keys decide.
 
-use super::fairness::{FairBacklog, FairnessSettings};
+use super::fairness::{FairBacklog, FairnessSettings, Sharing};
+use super::key_places::ListState;
 use super::{BacklogScan, Claim, Matching, State};
 use std::time::Duration;
 use steadfast_engine::id::{QueueKey, TaskKind};
+use steadfast_engine::places::read::running_activities;
 use steadfast_engine::read::queue;
 use steadfast_engine::task_queue::TaskList;
 use steadfast_engine::{Fault, Tables};
@@ -23,6 +25,13 @@ impl Matching {
         }
     }
 
+    /// Records that an activity of this key has freed its place.
+    pub(crate) fn free_place(&self, queue: &QueueKey, key: String) {
+        let mut state = self.lock();
+        // A look may have the queue's backlog now, so the next one applies this.
+        state.freed.entry(queue.clone()).or_default().insert(key);
+    }
+
     /// Lets the next look read a queue again, because a claim of one of its tasks has failed.
     pub(crate) fn read_again(&self, queue: &QueueKey) {
         self.lock().drop_backlog(queue);
@@ -33,10 +42,10 @@ impl Matching {
     pub(crate) fn claim_by_fairness(
         &self,
         queue: &QueueKey,
-        is_fair: bool,
+        sharing: Sharing,
         before: &BacklogScan,
         tables: &dyn Tables,
-        limit: usize,
+        (limit, free_places): (usize, usize),
     ) -> Result<Option<FairClaims>, Fault> {
         let list = queue.list(before.version.as_ref());
         let (mut backlog, dropped) = {
@@ -44,23 +53,25 @@ impl Matching {
             // After a change of the setting, the queue is read again.
             let lists = state.backlogs.get_mut(queue);
             let backlog = lists.and_then(|lists| lists.remove(&before.version));
-            let backlog = backlog.filter(|backlog| backlog.is_fair() == is_fair);
-            if !is_fair && !state.limits_keys(queue) {
+            let backlog = backlog.filter(|backlog| backlog.sharing() == sharing);
+            if sharing == Sharing::default() && !state.limits_keys(queue) {
                 return Ok(None);
             }
             let other = state.backlogs.get(queue).and_then(|it| it.values().next());
-            let new = || FairBacklog::new(state.settings(queue, is_fair)).beside(other);
+            let new = || FairBacklog::new(state.settings(queue, sharing)).beside(other);
             let backlog = backlog.unwrap_or_else(new);
             (backlog, state.backlogs_dropped)
         };
         // Other threads use the polls meanwhile. Only the proposer's loop reads backlogs.
         backlog.read(tables, list, limit * READS_PER_CLAIM)?;
+        let stored = StoredList { tables, list };
+        backlog.end_claims(&stored)?;
         let mut state = self.lock();
         let mut claims = Vec::new();
-        while claims.len() < limit
+        while claims.len() < limit.min(free_places)
             && let Some(reservation) = state.hold(list, Duration::ZERO)
         {
-            let next = backlog.next(|number| queue::is_waiting(tables, list, number));
+            let next = backlog.next(&stored);
             let Ok(Some(number)) = next else {
                 state.give_back(reservation.poll);
                 next?;
@@ -82,6 +93,21 @@ impl Matching {
     }
 }
 
+struct StoredList<'a> {
+    tables: &'a dyn Tables,
+    list: TaskList<'a>,
+}
+
+impl ListState for StoredList<'_> {
+    fn is_waiting(&self, number: u64) -> Result<bool, Fault> {
+        queue::is_waiting(self.tables, self.list, number)
+    }
+
+    fn running(&self, key: &str) -> Result<u64, Fault> {
+        running_activities(self.tables, self.list.queue, Some(key))
+    }
+}
+
 /// The claims of one look at a queue.
 #[derive(Debug)]
 pub(crate) struct FairClaims {
@@ -91,6 +117,15 @@ pub(crate) struct FairClaims {
 }
 
 impl State {
+    /// Lets the keys go on whose places were freed. The look must take its view after this.
+    pub(super) fn apply_freed_places(&mut self, queue: &QueueKey) {
+        for key in self.freed.remove(queue).into_iter().flatten() {
+            for (_, backlog) in self.backlogs.get_mut(queue).into_iter().flatten() {
+                backlog.free_place(&key);
+            }
+        }
+    }
+
     fn drop_backlog(&mut self, queue: &QueueKey) {
         self.backlogs.remove(queue);
         self.backlogs_dropped += 1;
@@ -101,9 +136,9 @@ impl State {
         settings.is_some_and(|settings| settings.key_rate.is_some())
     }
 
-    fn settings(&self, queue: &QueueKey, is_fair: bool) -> FairnessSettings {
+    fn settings(&self, queue: &QueueKey, sharing: Sharing) -> FairnessSettings {
         let mut settings = self.fairness.get(queue).cloned().unwrap_or_default();
-        settings.is_fair = is_fair;
+        settings.sharing = sharing;
         settings
     }
 

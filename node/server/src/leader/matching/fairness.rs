@@ -3,9 +3,11 @@
 //! The tasks of one priority wait in a lane for each fairness key. In a fair queue, the lane with the
 //! smallest position is next, and each task moves its lane on by [`STRIDE`] divided by the key's
 //! weight. So a key of weight 2 gets twice the tasks of a key of weight 1 while both wait. In other
-//! queues the oldest task is next. A key that has reached its rate limit is passed over.
+//! queues the oldest task is next. A key that has reached its rate limit, or has no free
+//! place, is passed over.
 
 use super::key_limits::KeyLimits;
+use super::key_places::{KeyPlaces, ListState};
 use super::rates::WINDOW;
 use parking_lot::Mutex;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
@@ -24,11 +26,19 @@ const TASKS_MAX: usize = 1_000_000;
 /// Limits the entries without a task that one choice drops.
 const STALE_MAX: usize = 1_000;
 
+/// How the configuration lets the fairness keys of a queue share its workers.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub(crate) struct Sharing {
+    /// Whether the fairness keys take turns.
+    pub(crate) is_fair: bool,
+    /// Limits the running activities of each key.
+    pub(crate) key_places: Option<u64>,
+}
+
 /// What decides the order of a queue, besides priority and age.
 #[derive(Debug, Clone, Default, PartialEq)]
 pub(crate) struct FairnessSettings {
-    /// Whether the fairness keys take turns.
-    pub(crate) is_fair: bool,
+    pub(crate) sharing: Sharing,
     /// Limits the tasks per second of a key with weight 1.
     pub(crate) key_rate: Option<f64>,
     /// Weights that operators have set, in thousandths. They replace those of the tasks.
@@ -52,6 +62,7 @@ pub(super) struct FairBacklog {
     /// Lanes whose key has reached its limit: when the key may go on, the priority and the key.
     held: BTreeSet<(Instant, i32, Arc<str>)>,
     held_at: Option<Instant>,
+    places: KeyPlaces,
 }
 
 /// The tasks of one priority.
@@ -73,8 +84,8 @@ struct Lane {
 }
 
 impl FairBacklog {
-    pub(super) fn is_fair(&self) -> bool {
-        self.settings.is_fair
+    pub(super) fn sharing(&self) -> Sharing {
+        self.settings.sharing
     }
 
     pub(super) fn new(settings: FairnessSettings) -> Self {
@@ -88,6 +99,7 @@ impl FairBacklog {
             gave_up: false,
             held: BTreeSet::new(),
             held_at: None,
+            places: KeyPlaces::default(),
         }
     }
 
@@ -128,7 +140,7 @@ impl FairBacklog {
             self.tasks += 1;
             if lane.tasks.len() == 1 {
                 lane.position = level.position;
-                lane.advance(weight, self.settings.is_fair);
+                lane.advance(weight, self.settings.sharing.is_fair);
                 level.order.insert((lane.position, task.number, key));
             }
         }
@@ -164,23 +176,47 @@ impl FairBacklog {
         self.held_at.is_some_and(|at| at.elapsed() < WINDOW)
     }
 
-    /// Removes the next task and returns its number. `is_waiting` tells whether a task is still in
-    /// its queue. Returns `None` if no task may leave now.
-    pub(super) fn next(
-        &mut self,
-        is_waiting: impl Fn(u64) -> Result<bool, Fault>,
-    ) -> Result<Option<u64>, Fault> {
+    /// Lets the keys of the claims that have ended go on.
+    pub(super) fn end_claims(&mut self, state: &impl ListState) -> Result<(), Fault> {
+        for key in self.places.end_claims(state)? {
+            self.free_place(&key);
+        }
+        Ok(())
+    }
+
+    /// Lets a key go on that had no free place.
+    pub(super) fn free_place(&mut self, key: &str) {
+        if let Some((key, priority_keys)) = self.places.reopen(key) {
+            for priority_key in priority_keys {
+                self.return_lane(priority_key, Arc::clone(&key));
+            }
+        }
+    }
+
+    /// Removes the next task and returns its number. Returns `None` if no task may leave now.
+    pub(super) fn next(&mut self, state: &impl ListState) -> Result<Option<u64>, Fault> {
         self.release();
         self.gave_up = false;
+        let key_places = self.settings.sharing.key_places;
         for _ in 0..STALE_MAX {
             let Some((priority_key, key)) = self.first_lane() else {
                 return Ok(None);
             };
+            if let Some(limit) = key_places
+                && self.places.holds_back((priority_key, &key), limit, state)?
+            {
+                let level = self.levels.get_mut(&priority_key);
+                level.and_then(|level| level.order.pop_first());
+                continue;
+            }
             let Some(number) = self.pop(priority_key, &key) else {
                 return Ok(None);
             };
-            if is_waiting(number)? {
+            if state.is_waiting(number)? {
                 self.limits.lock().count(&key);
+                if key_places.is_some() {
+                    self.places.claim(key, number);
+                }
                 return Ok(Some(number));
             }
         }
@@ -212,12 +248,16 @@ impl FairBacklog {
             let Some((_, priority_key, key)) = self.held.pop_first() else {
                 return;
             };
-            if let Some(level) = self.levels.get_mut(&priority_key)
-                && let Some(lane) = level.lanes.get(&key)
-                && let Some((number, _)) = lane.tasks.front()
-            {
-                level.order.insert((lane.position, *number, key));
-            }
+            self.return_lane(priority_key, key);
+        }
+    }
+
+    fn return_lane(&mut self, priority_key: i32, key: Arc<str>) {
+        if let Some(level) = self.levels.get_mut(&priority_key)
+            && let Some(lane) = level.lanes.get(&key)
+            && let Some((number, _)) = lane.tasks.front()
+        {
+            level.order.insert((lane.position, *number, key));
         }
     }
 
@@ -230,7 +270,7 @@ impl FairBacklog {
         let (task, _) = lane.tasks.pop_front()?;
         self.tasks -= 1;
         if let Some((number, weight)) = lane.tasks.front().copied() {
-            lane.advance(weight, self.settings.is_fair);
+            lane.advance(weight, self.settings.sharing.is_fair);
             level.order.insert((lane.position, number, Arc::clone(key)));
         } else {
             level.lanes.remove(key);

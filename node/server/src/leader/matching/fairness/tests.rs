@@ -6,10 +6,30 @@ use tokio::time::advance;
 
 fn backlog(is_fair: bool, key_rate: Option<f64>) -> FairBacklog {
     FairBacklog::new(FairnessSettings {
-        is_fair,
+        sharing: Sharing {
+            is_fair,
+            key_places: None,
+        },
         key_rate,
         weights: BTreeMap::from([("heavy".to_owned(), 3_000)]),
     })
+}
+
+#[derive(Default)]
+struct Stored {
+    /// The tasks that have left the list.
+    left: BTreeSet<u64>,
+    running: BTreeMap<&'static str, u64>,
+}
+
+impl ListState for Stored {
+    fn is_waiting(&self, number: u64) -> Result<bool, Fault> {
+        Ok(!self.left.contains(&number))
+    }
+
+    fn running(&self, key: &str) -> Result<u64, Fault> {
+        Ok(self.running.get(key).copied().unwrap_or(0))
+    }
 }
 
 /// Adds tasks with these sequence numbers.
@@ -24,7 +44,7 @@ fn add(backlog: &mut FairBacklog, priority_key: u64, key: &str, sequence: Range<
 
 /// Takes up to `count` tasks, and returns their sequence numbers.
 fn take(backlog: &mut FairBacklog, count: usize) -> Vec<u64> {
-    let next = || backlog.next(|_| Ok(true)).unwrap();
+    let next = || backlog.next(&Stored::default()).unwrap();
     let numbers = std::iter::from_fn(next).take(count);
     numbers.map(|number| parts_of_number(number).1).collect()
 }
@@ -102,7 +122,11 @@ async fn a_task_that_has_left_its_queue_costs_its_key_nothing() {
     let mut backlog = backlog(false, Some(1.0));
     add(&mut backlog, 3, "a", 0..5);
     let last = first_number(3) + 4;
-    let found = backlog.next(|number| Ok(number == last)).unwrap();
+    let stored = Stored {
+        left: (first_number(3)..last).collect(),
+        ..Stored::default()
+    };
+    let found = backlog.next(&stored).unwrap();
     assert_eq!(found, Some(last));
     assert!(backlog.is_empty() && !backlog.is_idle());
     advance(Duration::from_secs(2)).await;
@@ -115,12 +139,15 @@ async fn many_entries_without_a_task_are_dropped_in_several_looks() {
     let last = 3 * u64::try_from(STALE_MAX).unwrap();
     add(&mut backlog, 3, "a", 0..last + 1);
     backlog.is_read = true;
-    let is_last = |number| Ok(number == first_number(3) + last);
+    let stored = Stored {
+        left: (first_number(3)..first_number(3) + last).collect(),
+        ..Stored::default()
+    };
     for _ in 0..3 {
-        assert_eq!(backlog.next(is_last).unwrap(), None);
+        assert_eq!(backlog.next(&stored).unwrap(), None);
         assert!(backlog.has_more());
     }
-    assert!(backlog.next(is_last).unwrap().is_some());
+    assert!(backlog.next(&stored).unwrap().is_some());
     assert!(!backlog.has_more() && backlog.is_empty());
 }
 
@@ -142,4 +169,30 @@ async fn the_lists_of_two_versions_share_the_limit_of_a_key() {
     assert_eq!([take(&mut old, 1), take(&mut new, 9)], [[0], [10]]);
     advance(Duration::from_millis(501)).await;
     assert_eq!(take(&mut old, 9).len() + take(&mut new, 9).len(), 1);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_key_without_a_place_is_passed_over_until_one_is_free() {
+    let mut backlog = backlog(false, None);
+    backlog.settings.sharing.key_places = Some(2);
+    add(&mut backlog, 3, "a", 0..5);
+    add(&mut backlog, 3, "b", 5..6);
+    let mut stored = Stored::default();
+    let look = |backlog: &mut FairBacklog, stored: &Stored| {
+        backlog.end_claims(stored).unwrap();
+        let numbers = std::iter::from_fn(|| backlog.next(stored).unwrap());
+        numbers.map(|it| parts_of_number(it).1).collect::<Vec<_>>()
+    };
+    assert_eq!(look(&mut backlog, &stored), [0, 1, 5]);
+    assert_eq!(look(&mut backlog, &stored), [0; 0], "the claims count");
+    // One claim has started its task. The task of the other one was outdated.
+    stored.left.extend([first_number(3), first_number(3) + 1]);
+    stored.running.insert("a", 1);
+    assert_eq!(look(&mut backlog, &stored), [2]);
+    stored.left.insert(first_number(3) + 2);
+    stored.running.insert("a", 2);
+    assert_eq!(look(&mut backlog, &stored), [0; 0]);
+    stored.running.insert("a", 1);
+    backlog.free_place("a");
+    assert_eq!(look(&mut backlog, &stored), [3]);
 }

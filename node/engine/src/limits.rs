@@ -68,7 +68,8 @@ pub(crate) fn is_checked_by_shell(key: &str) -> bool {
 }
 
 /// Returns the rule without which a key has no effect. Before that rule, `apply` stores any value.
-pub(crate) fn rule_of_key(key: &str) -> Option<crate::rules::Rule> {
+#[must_use]
+pub fn rule_of_key(key: &str) -> Option<crate::rules::Rule> {
     let Kind::Feature(feature) = UsedKey::find(key)?.kind else {
         return None;
     };

@@ -11,7 +11,7 @@ use crate::effect::{AssignedTask, Effect};
 use crate::execution::Execution;
 use crate::execution::activity::{self, Starter};
 use crate::id::{QueueKey, Reservation, RunRef, TaskKind};
-use crate::owner::AnyOwner;
+use crate::owner::{AnyOwner, Owner};
 use crate::places::attempts::{self, Places};
 use crate::priority;
 use crate::reply::Fault;
@@ -281,12 +281,19 @@ fn claim_activity(
     sequence: u64,
 ) -> Result<Option<AssignedTask>, Fault> {
     let version = set.poller_version(&reservation.worker);
-    let Some(owner) = AnyOwner::load(set, &entry.run)? else {
+    let Some(mut owner) = AnyOwner::load(set, &entry.run)? else {
         return Ok(None);
     };
     let Some(pending) = activity::find_claimable(&owner, entry.subject, sequence)? else {
         return Ok(None);
     };
+    // The limit was checked for the key of the entry, but an operator can give the workflow another.
+    if attempts::fairness_key(&owner, &pending) != entry.added.fairness_key
+        && attempts::limits_keys(owner.set(), &reservation.queue)?
+    {
+        activity::queue_again(&mut owner, pending, entry.queued_at);
+        return Ok(None);
+    }
     activity::claim_for_version(owner, pending, version.as_ref(), Starter::from(reservation))
 }
 

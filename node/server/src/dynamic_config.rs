@@ -3,15 +3,15 @@
 
 use crate::config::{self, ConfigError};
 use crate::notification::find_obstacle;
-use crate::shard::{Class, Shard};
+use crate::shard::{Class, Shard, View};
 use serde_json::Value;
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
-use steadfast_engine::Mutation;
-use steadfast_engine::limits::{is_used, usable, used_keys};
+use steadfast_engine::limits::{is_used, rule_of_key, usable, used_keys};
 use steadfast_engine::read::namespace;
 use steadfast_engine::rules::Rule;
+use steadfast_engine::{Mutation, Refusal};
 use tokio::sync::watch;
 use tokio::time::timeout;
 
@@ -112,12 +112,27 @@ impl ConfigFile {
                 if let Some(why) = loaded.iter().find_map(obstacle) {
                     tracing::error!("{file}: {why}; until then, the notifications wait");
                 }
+                for refusal in refused_rules(&shard.view(), loaded) {
+                    tracing::error!("{file} has a rule that cannot work yet: {refusal}");
+                }
             }
             Ok(Err(refusal)) => tracing::error!("the values of {file} are refused: {refusal}"),
             Err(_) => return false,
         }
         true
     }
+}
+
+/// Returns what `config set` would say about these rules. They depend on the state, which can follow.
+fn refused_rules(view: &View, values: Values) -> Vec<Refusal> {
+    let rules = values
+        .into_iter()
+        .filter(|(key, _)| rule_of_key(key).is_some());
+    let refusal = |(key, json)| {
+        let value = Some(json);
+        Mutation::SetConfig { key, value }.admit(view).err()
+    };
+    rules.filter_map(refusal).collect()
 }
 
 /// Says that a key has no effect, and which key it resembles.
@@ -163,6 +178,10 @@ fn parse(text: &str) -> Result<(Values, Vec<String>), String> {
         }
         warnings.extend(warning_if_unused(&key));
         let (json, dropped) = usable(&key, &entries.to_string());
+        // One entry holds all rules. Without it, limits would end and notifications would be dropped.
+        if let Some(problem) = dropped.first().filter(|_| rule_of_key(&key).is_some()) {
+            return Err(problem.clone());
+        }
         warnings.extend(dropped);
         values.extend(json.map(|json| (key, json)));
     }
@@ -226,6 +245,13 @@ matching.nothing:
                 .contains("- value")
         );
         assert!(parse("a:\n  - value: 1\n b").unwrap_err().contains("line"));
+    }
+
+    #[test]
+    fn a_mistake_in_one_rule_keeps_the_whole_file_out() {
+        let file = |field| format!("steadfast.workflowLimits: [value: {{a: {{{field}: 1}}}}]");
+        assert_eq!(parse(&file("running")).unwrap().0.len(), 1);
+        assert!(parse(&file("runing")).unwrap_err().contains("a.runing"));
     }
 
     #[test]

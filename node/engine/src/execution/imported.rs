@@ -100,6 +100,10 @@ pub(crate) fn rebuild(set: &mut WriteSet<'_>, mut original: Original<'_>) -> Res
     execution.take_workflow_task(&original, &pending)?;
     execution.take_pending(&original, pending)?;
     execution.note_reset_of(&original.outline.base_run_id)?;
+    // A run from a file is only opened to be read.
+    if execution.is_open() && original.outline.has_had_task && original.described.is_some() {
+        execution.take_place_at_once()?;
+    }
     execution.write_row()?;
     execution.store();
     Ok(())

@@ -138,12 +138,13 @@ impl Execution<'_, '_> {
         }))
     }
 
-    /// Returns the place that the run gets if it asks now; `None` if it has asked, or needs none.
+    /// Returns the place that the run gets if it asks now; `None` if it has asked, needs none,
+    /// or is paused.
     fn next_place(&self) -> Result<Option<Place>, Fault> {
         let run = &self.run;
         // A run from before its rule does not count.
         let has_had_task = run.next_workflow_task > 1 || run.last_completed_started_event_id > 0;
-        if has_had_task || run.added.place.is_some() || !self.is_open() {
+        if has_had_task || run.added.place.is_some() || !self.is_open() || run.is_paused() {
             return Ok(None);
         }
         let Some(mut place) = self.place_by_rule() else {
@@ -205,9 +206,8 @@ impl Execution<'_, '_> {
         }
     }
 
-    /// Counts the run of a reset. It does not wait, because its history has a workflow task.
-    pub(super) fn take_place_after_reset(&mut self, base: &Run) -> Result<(), Fault> {
-        self.keep_place(base.taken_place())?;
+    /// Counts a run of a reset or an import. It does not wait, because its history has a workflow task.
+    pub(super) fn take_place_at_once(&mut self) -> Result<(), Fault> {
         match self
             .place_by_rule()
             .filter(|_| self.run.added.place.is_none())
@@ -245,6 +245,14 @@ impl Execution<'_, '_> {
             self.set.changed_lanes.insert(self.lane(&place));
         }
         self.count_holders(&place, -1)
+    }
+
+    /// Frees the place of a held copy that is deleted without a close.
+    pub(crate) fn discard_place(mut self) -> Result<(), Fault> {
+        if let Some(place) = self.run.taken_place().cloned() {
+            self.count_holders(&place, -1)?;
+        }
+        Ok(())
     }
 
     fn take(&mut self, place: Place) -> Result<(), Fault> {

@@ -61,7 +61,8 @@ impl<'set, 'tables> Execution<'set, 'tables> {
             return Err(Refusal::InvalidArgument(text).into());
         }
         let mut execution = Self::open_fork(set, fork)?;
-        execution.take_place_after_reset(fork.base)?;
+        execution.keep_place(fork.base.taken_place())?;
+        execution.take_place_at_once()?;
         let mut pending = Pending::default();
         let mut bytes = 0_usize;
         let base = fork.base;

@@ -91,7 +91,7 @@ impl Execution<'_, '_> {
             self.flush_buffered()?;
             self.run.workflow_task_attempt = 1;
         }
-        if self.run.is_paused() || !self.obtain_place()? {
+        if !self.obtain_place()? || self.run.is_paused() {
             return Ok(());
         }
         let attempt = self.run.workflow_task_attempt.max(1);

@@ -6,6 +6,7 @@
 use super::begin::NUMBERS;
 use super::{RUNS_MAX, Target, conflict, execution_kind, has_imports, hold, invalid};
 use crate::activity_execution::ActivityExecution;
+use crate::execution::Execution;
 use crate::id::{ExecutionKind, NamespaceNumber, RunRef, uuid_bytes};
 use crate::mutation::delete_workflow_execution::delete_first_slice;
 use crate::read::target::{imported_run, locate, runs_below};
@@ -228,9 +229,11 @@ pub(crate) fn discard(set: &mut WriteSet<'_>, run: &RunRef) -> Result<(), Fault>
     hold::drop_held(set, run.number)?;
     match run.kind {
         ExecutionKind::Workflow => {
-            if let Some(open) = set.run(run)?.filter(|found| found.close.is_none()) {
-                deployment::set_pinned(set, run, open.behavior().pin(), None);
+            if let Some(open) = Execution::load(set, run)?.filter(Execution::is_open) {
+                deployment::set_pinned(open.set, run, open.run.behavior().pin(), None);
+                open.discard_place()?;
             }
+            set.end_change(run);
             delete_first_slice(set, run).map(drop)
         }
         ExecutionKind::Activity => {

@@ -17,6 +17,11 @@ pub(crate) struct Object<'a> {
 impl<'a> Object<'a> {
     /// Reads the whole value of a key.
     pub(crate) fn new(value: &'a Value) -> Result<Self, String> {
+        // The command line sends a value that is not JSON as a text.
+        let text = value.as_str().filter(|text| text.starts_with('{'));
+        if let Some(Err(error)) = text.map(serde_json::from_str::<Value>) {
+            return Err(format!("the value is not valid JSON: {error}"));
+        }
         let fields = value.as_object();
         let fields = fields.ok_or_else(|| format!("expected an object, got {}", shown(value)))?;
         let path = String::new();
@@ -49,7 +54,11 @@ impl<'a> Object<'a> {
             let text = format!("at most {limit} entries are allowed, got {count}");
             return Err(self.problem(name, &text));
         }
-        let object = |name| Ok((name, self.required(name, self.object(name))?));
+        let object = |name| {
+            let hint =
+                |problem| format!("{problem}; give each entry a name: {{\"NAME\": {{...}}}}");
+            Ok((name, self.required(name, self.object(name).map_err(hint))?))
+        };
         self.names().map(object).collect()
     }
 

@@ -36,6 +36,10 @@ fn limit_of(set: &WriteSet<'_>, queue: &QueueKey) -> Result<ActivityLimit, Fault
     activity_limit_with(set, &limits.features.activity_limits, queue)
 }
 
+pub(crate) fn limits_keys(set: &WriteSet<'_>, queue: &QueueKey) -> Result<bool, Fault> {
+    Ok(limit_of(set, queue)?.per_fairness_key.is_some())
+}
+
 pub(crate) fn places(set: &WriteSet<'_>, queue: &QueueKey, key: &str) -> Result<Places, Fault> {
     let limit = limit_of(set, queue)?;
     if limit.is_reached(set, queue, key)? {

@@ -1,10 +1,12 @@
 //! The limits of running work at their own limits, and at ten times the usual counts.
 
+use crate::workflows::export;
+use crate::workflows::requests::activity;
 use crate::workflows::story::{poll, start_request};
 use crate::workflows::world::World;
 use proptest::prelude::*;
 use serde_json::{Value, json};
-use steadfast_engine::id::{NamespaceNumber, RunRef};
+use steadfast_engine::id::{NamespaceNumber, RunRef, TaskKind};
 use steadfast_engine::limits::usable;
 use steadfast_engine::mutation::Mutation;
 use steadfast_engine::places::read::{AHEAD_MAX, wait_of, workflow_rules};
@@ -147,22 +149,65 @@ fn a_waiting_run_follows_its_new_priority() {
     for id in ["k/1", "k/2", "k/3"] {
         start(&mut world, id).unwrap();
     }
+    change_priority(&mut world, "k/3", 1, "");
+    terminate(&mut world, "k/1");
+    assert_eq!(running(&world), ["k/3"]);
+}
+
+#[test]
+fn waiting_activities_count_for_the_new_key_of_their_workflow() {
+    let mut world = World::new();
+    let limit = json!({"q": {"perFairnessKey": 2}});
+    world.call(setting(ACTIVITIES, &limit)).unwrap();
+    world.start();
+    world.decide("q", (1..=5).map(activity).collect());
+    change_priority(&mut world, "main", 0, "other");
+    let mut poller = poll("q");
+    poller.queue.kind = TaskKind::Activity;
+    let claims = (0..5).map(|_| world.call(Mutation::ClaimTask(poller.clone())));
+    let started = claims.filter(|reply| matches!(reply, Ok(Reply::Claimed(Some(_)))));
+    assert_eq!(started.count(), 2);
+}
+
+#[test]
+fn a_copy_keeps_the_places_and_the_order_of_its_source() {
+    let mut source = World::new();
+    limit(&mut source, 1);
+    for id in ["k/1", "k/2", "k/3"] {
+        start(&mut source, id).unwrap();
+    }
+    change_priority(&mut source, "k/3", 1, "");
+    let mut target = World::new();
+    limit(&mut target, 1);
+    target.now = source.now;
+    let steps = export::steps(&source.memory, source.now);
+    let release = export::request("", "", export::RELEASE);
+    // A second copy of each run replaces the first.
+    for step in steps.iter().chain(&steps).chain([&release]) {
+        target.import(step.clone()).unwrap();
+    }
+    target.pass(1);
+    assert_eq!(running(&target), ["k/1"]);
+    terminate(&mut target, "k/1");
+    assert_eq!(running(&target), ["k/3"]);
+}
+
+fn change_priority(world: &mut World, id: &str, priority_key: i32, fairness_key: &str) {
     let mut request = UpdateWorkflowExecutionOptionsRequest {
         namespace: "default".to_owned(),
         ..Default::default()
     };
     let named = request.workflow_execution.insert(Default::default());
-    "k/3".clone_into(&mut named.workflow_id);
+    id.clone_into(&mut named.workflow_id);
     let mask = request.update_mask.insert(Default::default());
     mask.paths.push("priority".to_owned());
     let options = request
         .workflow_execution_options
         .insert(Default::default());
-    options.priority.insert(Default::default()).priority_key = 1;
+    let priority = options.priority.insert(Default::default());
+    (priority.priority_key, priority.fairness_key) = (priority_key, fairness_key.to_owned());
     let update = Mutation::UpdateWorkflowExecutionOptions(Proto(request));
     world.call(update).unwrap();
-    terminate(&mut world, "k/1");
-    assert_eq!(running(&world), ["k/3"]);
 }
 
 #[test]

@@ -6,6 +6,7 @@ use crate::pass::{Mode, Pass};
 use crate::server::{Error, found};
 use steadfast_engine::event::Attributes;
 use steadfast_engine::outgoing::SYSTEM_CALLBACK_URL;
+use steadfast_engine::places::WAITS_FOR;
 use steadfast_engine::tables::Limits;
 use steadfast_proto::temporal::common::v1::callback::Variant;
 use steadfast_proto::temporal::workflowservice::v1::{
@@ -18,6 +19,10 @@ pub(super) async fn check(pass: &Pass<'_>, described: &Described) -> Result<(), 
         return Ok(());
     }
     let (info, limits) = (&described.info, Limits::default());
+    let attributes = info.search_attributes.as_ref();
+    if attributes.is_some_and(|it| it.indexed_fields.contains_key(WAITS_FOR)) {
+        pass.note("Workflows wait for a place. Give steadfast.workflowLimits the source's value before the copy, or they all start at the release.");
+    }
     if info.history_size_bytes > limits.history_bytes_max
         || info.history_length > limits.history_count_max
     {

@@ -103,7 +103,9 @@ fn parse(text: &str) -> Result<Vec<Vec<u8>>, String> {
 
 fn parse_line(line: &str) -> Result<Vec<u8>, String> {
     let Some(encoded) = line.strip_prefix(PREFIX) else {
-        return Err(format!("a secret begins with {PREFIX}, without quotes"));
+        return Err(format!(
+            "a secret begins with {PREFIX}, without quotes, and stands on one line"
+        ));
     };
     let key = STANDARD_NO_PAD.decode(encoded.trim_end_matches('='));
     let key = key.map_err(|_| format!("the text after {PREFIX} is not Base64"))?;

@@ -44,7 +44,11 @@ impl Job {
             Self::Drop(sequences) => {
                 let dropped = propose(core, office, end(sequences, NotificationEnd::Dropped)).await;
                 let count = sequences.len() as u64;
-                dropped.map(|()| core.telemetry.notifications_dropped.add(count))
+                dropped.map(|()| {
+                    core.telemetry.notifications_dropped.add(count);
+                    let (rule, why) = (&rule.name, "their rule or namespace is gone");
+                    tracing::warn!(rule, count, "notifications were dropped, because {why}");
+                })
             }
         };
         (rule, self, result)

@@ -55,8 +55,7 @@ impl<'a> Object<'a> {
             return Err(self.problem(name, &text));
         }
         let object = |name| {
-            let hint =
-                |problem| format!("{problem}; give each entry a name: {{\"NAME\": {{...}}}}");
+            let hint = |problem| format!("{problem}; the form is {{\"NAME\": {{\"FIELD\": ...}}}}");
             Ok((name, self.required(name, self.object(name).map_err(hint))?))
         };
         self.names().map(object).collect()

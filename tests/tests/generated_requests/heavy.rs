@@ -17,7 +17,7 @@ use steadfast_engine::budget::MUTATION_STEPS;
 use steadfast_proto::temporal::command::v1::{Command, command::Attributes};
 use steadfast_proto::temporal::common::v1::{Memo, Payload, Payloads};
 use steadfast_proto::temporal::deployment::v1::WorkerDeploymentOptions;
-use steadfast_proto::temporal::enums::v1::WorkerVersioningMode;
+use steadfast_proto::temporal::enums::v1::{TaskQueueType, WorkerVersioningMode};
 use steadfast_proto::temporal::taskqueue::v1::TaskQueue;
 use steadfast_proto::temporal::workflowservice::v1 as wire;
 use steadfast_test_nodes::metric;
@@ -115,6 +115,7 @@ impl Heavy {
             return Ok(());
         }
         unless_refused(scene.send("UnpauseWorkflowExecution").await)?;
+        remove_limit(scene).await?;
         if unless_refused(heartbeat(scene, &self.running).await)?.is_none() {
             unless_refused(scene.send("TerminateWorkflowExecution").await)?;
             self.running = start_with_details(scene).await?;
@@ -154,6 +155,19 @@ async fn register(scene: &Scene, build_id: String, number: usize) -> Result<(), 
     };
     let (rpc, request) = (&RPCS["PollActivityTaskQueue"], request.encode_to_vec());
     unless_refused(scene.caller.call(rpc, request.into(), SHORT_WAIT).await).map(drop)
+}
+
+/// The scene needs eager activities, and those do not pass the backlog of a queue with a limit.
+async fn remove_limit(scene: &Scene) -> Result<(), Stop> {
+    let request = wire::UpdateTaskQueueConfigRequest {
+        namespace: scene.names.namespace.clone(),
+        task_queue: ID.to_owned(),
+        task_queue_type: TaskQueueType::Activity.into(),
+        update_queue_concurrency_limit: Some(Default::default()),
+        ..Default::default()
+    };
+    let (rpc, request) = (&RPCS["UpdateTaskQueueConfig"], request.encode_to_vec());
+    unless_refused(scene.caller.call(rpc, request.into(), PATIENCE).await).map(drop)
 }
 
 /// Starts a workflow with a large memo and many waiting activities.

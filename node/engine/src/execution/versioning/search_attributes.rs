@@ -3,7 +3,7 @@
 use super::super::Execution;
 use super::super::own_search_attributes::{BUILD_IDS, UNVERSIONED};
 use crate::deployment::VersionId;
-use crate::proto::{Proto, json_payload, keyword_list_payload};
+use crate::proto::{Proto, keyword_list_payload, keyword_payload};
 use crate::reply::Fault;
 use crate::routing::Behavior;
 use crate::tables::keys;
@@ -86,9 +86,7 @@ impl Execution<'_, '_> {
 }
 
 fn keyword(value: &str) -> Option<Proto<Payload>> {
-    let mut payload = json_payload(value);
-    payload.metadata.insert("type".to_owned(), "Keyword".into());
-    (!value.is_empty()).then_some(Proto(payload))
+    (!value.is_empty()).then(|| Proto(keyword_payload(value)))
 }
 
 fn keyword_list(values: &[String]) -> Option<Proto<Payload>> {

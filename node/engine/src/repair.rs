@@ -61,6 +61,9 @@ pub(crate) fn one(set: &mut WriteSet<'_>, run: &RunRef, from: Key) -> Result<(),
         quarantine::add_to_index(set, run);
         return Ok(());
     }
+    if crate::import::hold::hold_repair(set, run)? {
+        return Ok(());
+    }
     let rest = if !quarantine::return_held(set, run.number..run.number + 1)? {
         Some(from)
     } else if run.kind == ExecutionKind::Schedule {

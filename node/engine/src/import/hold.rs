@@ -8,7 +8,8 @@ use super::find;
 use crate::id::{NamespaceNumber, RunRef};
 use crate::read::namespace::by_number;
 use crate::reply::Fault;
-use crate::tables::{DueKind, ImportWork, Key, Record, Tables, WriteSet, keys};
+use crate::rules::Rule;
+use crate::tables::{Due, DueKind, ImportWork, Key, Record, Tables, WriteSet, keys};
 use crate::time::Timestamp;
 use crate::{namespace, quarantine};
 use steadfast_proto::internal::admin::v1::ImportState;
@@ -55,6 +56,20 @@ pub(crate) fn hold_message(
     set.put(keys::held_key(import.first, key), message());
     set.delete(key.clone());
     Ok(true)
+}
+
+/// Holds the repair of a copy whose quarantine has ended, because a repair returns all held work.
+/// Returns whether it did.
+pub(crate) fn hold_repair(set: &mut WriteSet<'_>, run: &RunRef) -> Result<bool, Fault> {
+    let is_held = set.follows(Rule::Imports)
+        && by_number(set, run.namespace)?.is_some_and(|found| found.is_held())
+        && set.get(&keys::run_key(run))?.is_some();
+    if is_held {
+        let (run, kind) = (run.clone(), DueKind::Repair { from: Key::new() });
+        let key = keys::held_key(run.number, &keys::due_key(set.now, &run, &kind));
+        set.put(key, Record::Due(Due { run, kind }));
+    }
+    Ok(is_held)
 }
 
 pub(super) fn continue_release(set: &mut WriteSet<'_>, namespace: NamespaceNumber) {

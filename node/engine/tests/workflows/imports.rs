@@ -6,7 +6,7 @@ use crate::workflows::story::{complete_workflow, timer};
 use crate::workflows::world::World;
 use steadfast_engine::event::Attributes;
 use steadfast_engine::import::RUNS_MAX;
-use steadfast_engine::{Record, Reply};
+use steadfast_engine::{Mutation, Record, Reply};
 use steadfast_proto::internal::admin::v1::import_request::Step;
 use steadfast_proto::internal::admin::v1::{
     ImportConfirm, ImportOutcome, ImportPart, ImportRequest, ImportWorkflow, ImportedRun,
@@ -196,6 +196,23 @@ fn nothing_fires_before_the_release_and_a_late_timer_fires_after_it() {
     assert!(target.claim_activity().is_some());
     let refusal = target.import(request("", "", ABORT)).unwrap_err();
     assert!(refusal.contains("is not being imported"), "{refusal}");
+}
+
+#[test]
+fn the_end_of_a_quarantine_does_not_release_a_held_copy() {
+    let mut target = World::copy_of(&waiting());
+    let (run, reason) = (target.newest("main").run.clone(), "a bug".into());
+    let release = Mutation::ReleaseRun(run.clone());
+    target
+        .call(Mutation::QuarantineRun { run, reason })
+        .unwrap();
+    target.call(release).unwrap();
+    assert_eq!(target.pass(3_600), 0);
+    target.check();
+    target.import(request("", "", RELEASE)).unwrap();
+    target.pass(0);
+    assert_eq!(target.count("main", EventType::TimerFired), 1);
+    assert!(target.claim_activity().is_some());
 }
 
 #[test]

@@ -12,7 +12,6 @@ use crate::effect::AssignedTask;
 use crate::execution::{Execution, HISTORY_SERVICE, TaskFailure, activity, namespace_by_number};
 use crate::id::{NamespaceNumber, QueueKey, RunRef, TaskKind};
 use crate::mutation::TaskToken;
-use crate::read;
 use crate::reply::{Fault, Refusal, Reply, Stop};
 use crate::routing::CompletingWorker;
 use crate::rules::Rule;
@@ -20,6 +19,7 @@ use crate::tables::{
     LastCompletion, Namespace, RECORDS_FULL, StickyQueue, Tables, WorkflowTaskKind, WriteSet,
 };
 use crate::time::{Span, Timestamp};
+use crate::{places, read};
 use steadfast_proto::temporal::command::v1::ScheduleActivityTaskCommandAttributes;
 use steadfast_proto::temporal::command::v1::command::Attributes as Command;
 use steadfast_proto::temporal::enums::v1::{TimeoutType, WorkflowTaskFailedCause};
@@ -112,8 +112,22 @@ impl Handler for RespondWorkflowTaskCompleted<'_> {
         let Self { token, request } = *self;
         let mut queues = activity_queues(token.run.namespace, request);
         queues.extend(next_workflow_queue(tables, &token.run, request)?);
+        if request.commands.last().is_some_and(ends_workflow) {
+            queues.extend(places::read::queue_of_next_in_line(tables, &token.run)?);
+        }
         Ok(queues)
     }
+}
+
+fn ends_workflow(command: &steadfast_proto::temporal::command::v1::Command) -> bool {
+    matches!(
+        command.attributes,
+        Some(
+            Command::CompleteWorkflowExecutionCommandAttributes(_)
+                | Command::FailWorkflowExecutionCommandAttributes(_)
+                | Command::CancelWorkflowExecutionCommandAttributes(_)
+        )
+    )
 }
 
 /// Returns the queues of the activities that the commands schedule, without those that start

@@ -20,9 +20,12 @@ const STEPS_MAX: usize = 128;
 pub(crate) fn admit_freed(set: &mut WriteSet<'_>) -> Result<(), Fault> {
     let mut steps = 0;
     while let Some(lane) = set.changed_lanes.pop_first() {
-        let from = keys::waiting_runs_prefix(&lane);
-        let end = keys::prefix_end(&from);
-        admit(set, from, end, &mut steps)?;
+        // A scan asks each layer of the state files, and the counts only one.
+        if lane.counts(set)?.waiting > 0 && lane.has_free_place(set)? {
+            let from = keys::waiting_runs_prefix(&lane);
+            let end = keys::prefix_end(&from);
+            admit(set, from, end, &mut steps)?;
+        }
     }
     Ok(())
 }
@@ -70,6 +73,9 @@ fn admit(set: &mut WriteSet<'_>, mut from: Key, end: Key, steps: &mut usize) -> 
             let execution = Execution::load(set, run)?;
             let missing = || Fault::Decode("a run that waits for a place is gone".to_owned());
             execution.ok_or_else(missing)?.admit()?;
+            if next >= end && !lane.has_free_place(set)? {
+                break;
+            }
             from = keys::key_after(&key);
         } else {
             from = next;

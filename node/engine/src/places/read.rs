@@ -1,7 +1,7 @@
 //! Reads the limits and their counts, for the leader, the page and the metrics.
 
 use super::{ActivityLimit, ActivityLimits, Lane, Work, WorkflowRule, counts};
-use crate::id::{NamespaceNumber, QueueKey, TaskKind};
+use crate::id::{NamespaceNumber, QueueKey, RunRef, TaskKind};
 use crate::limits::{Features, Resolved};
 use crate::read::namespace::{self, by_number, meta, with_config};
 use crate::reply::{Fault, Refusal, Stop};
@@ -26,6 +26,21 @@ fn features(tables: &dyn Tables, number: NamespaceNumber) -> Result<Features, Fa
         let name = found.as_ref().map_or("", |found| &found.name);
         Ok(resolved.limits_in(name).features.clone())
     })
+}
+
+/// Returns the likely queue of the run that gets this run's place. Runs of one lane mostly share it.
+pub(crate) fn queue_of_next_in_line(
+    tables: &dyn Tables,
+    run: &RunRef,
+) -> Result<Option<QueueKey>, Fault> {
+    let Some(run) = crate::read::run(tables, run)? else {
+        return Ok(None);
+    };
+    let Some(place) = run.taken_place() else {
+        return Ok(None);
+    };
+    let waiting = place.lane(run.run.namespace).counts(tables)?.waiting;
+    Ok((waiting > 0).then(|| run.normal_queue()))
 }
 
 /// Returns the limit of a task queue. Only queues of activities have one.

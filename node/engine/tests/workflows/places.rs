@@ -2,7 +2,7 @@
 
 use crate::workflows::export;
 use crate::workflows::requests::activity;
-use crate::workflows::story::{poll, start_request};
+use crate::workflows::story::{complete_workflow, poll, start_request};
 use crate::workflows::world::World;
 use proptest::prelude::*;
 use serde_json::{Value, json};
@@ -13,11 +13,11 @@ use steadfast_engine::places::read::{AHEAD_MAX, wait_of, workflow_rules};
 use steadfast_engine::proto::Proto;
 use steadfast_engine::read::queue::backlog;
 use steadfast_engine::time::Span;
-use steadfast_engine::{Refusal, Reply};
+use steadfast_engine::{Effect, Refusal, Reply};
 use steadfast_proto::temporal::common::v1::WorkflowExecution;
 use steadfast_proto::temporal::workflowservice::v1::{
-    TerminateWorkflowExecutionRequest, UpdateTaskQueueConfigRequest,
-    UpdateWorkflowExecutionOptionsRequest,
+    RespondWorkflowTaskCompletedRequest, TerminateWorkflowExecutionRequest,
+    UpdateTaskQueueConfigRequest, UpdateWorkflowExecutionOptionsRequest,
 };
 
 const WORKFLOWS: &str = "steadfast.workflowLimits";
@@ -122,6 +122,28 @@ fn long_keys_that_differ_at_their_end_have_their_own_places() {
         start(&mut world, &format!("{}{end}", "é".repeat(400))).unwrap();
     }
     assert_eq!(tasks(&world), 2);
+}
+
+#[test]
+fn a_poll_travels_with_the_completion_that_admits_the_next_run() {
+    let mut world = World::new();
+    limit(&mut world, 1);
+    start(&mut world, "k/1").unwrap();
+    let completion = Mutation::RespondWorkflowTaskCompleted {
+        token: world.task("q").token,
+        request: Proto(RespondWorkflowTaskCompletedRequest {
+            commands: vec![complete_workflow()],
+            ..Default::default()
+        }),
+    };
+    assert_eq!(completion.queues(&world.memory).unwrap(), []);
+    start(&mut world, "k/2").unwrap();
+    assert_eq!(completion.queues(&world.memory).unwrap(), [poll("q").queue]);
+
+    let (_, effects) = world.apply(completion, vec![poll("q")]);
+    let is_assigned = |effect| matches!(effect, &Effect::TaskAssigned { .. });
+    assert!(effects.iter().any(is_assigned), "{effects:?}");
+    assert_eq!(tasks(&world), 0);
 }
 
 #[test]

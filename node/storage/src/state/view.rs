@@ -153,8 +153,11 @@ impl<R: Record> View<R> {
             next = walked.at_gap;
         }
         // Callers often ask whether a range is empty, mostly for queues. So an empty result is
-        // worth remembering.
-        let nothing = limit == 1 && found.keys.is_empty();
+        // worth remembering. Not so within a group: the filters answer there, and a gap for each
+        // new group would push out those of the queues.
+        let nothing = limit == 1
+            && found.keys.is_empty()
+            && (self.state.stored.grouping)(&scan.from).is_none();
         if dead >= GAP_MIN_DELETED || nothing && known_end.is_none() {
             let first = found.keys.first().cloned();
             if let Some(gap_end) = first.or(scan.to.map(Key::from)) {

@@ -2,7 +2,8 @@
 //! accumulate there.
 
 use super::fixture::{
-    Model, Numbers, Rig, Text, assert_same, assert_scan, change_model, family_key, small_options,
+    Model, Numbers, Rig, Text, assert_same, assert_scan, change_model, family_key, run_key,
+    small_options,
 };
 use bytes::Bytes;
 use std::ops::Bound;
@@ -46,6 +47,27 @@ fn taking_from_the_front_passes_each_dead_record_a_few_times_at_most() {
     }
     // Without known gaps, the scans would skip taken * taken / 2 deleted records.
     assert!(rig.store.counters().dead_passed < taken * 8);
+}
+
+#[test]
+fn looks_at_many_new_groups_do_not_push_out_the_gap_of_a_queue() {
+    let rig = Rig::new(small_options());
+    for text in [Some(text()), None] {
+        let changes = (0..100).map(|number| (family_key(0, number), text.clone()));
+        rig.apply(changes.collect());
+    }
+    assert_eq!(front(&rig.store.view(), 0, 1), []);
+    for run in 0..1_100 {
+        rig.apply(vec![(family_key(9, 1), None)]);
+        let (from, to) = (run_key(run, 0), run_key(run, 9));
+        let range = (Bound::Included(&from[..]), Bound::Excluded(&to[..]));
+        let found = rig.store.view().scan(range.0, range.1, 1, false);
+        assert_eq!(found.unwrap(), []);
+    }
+    let before = rig.store.counters().dead_passed;
+    assert!(before >= 100);
+    assert_eq!(front(&rig.store.view(), 0, 1), []);
+    assert_eq!(rig.store.counters().dead_passed, before);
 }
 
 #[test]

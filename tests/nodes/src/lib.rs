@@ -4,12 +4,14 @@
 mod options;
 mod ports;
 mod process;
+mod s3;
 mod usage;
 
 pub use options::{Addresses, dev, members, proxy, restore, restore_from_data_dir, server};
 pub use ports::free_ports;
 pub use process::{Process, write_into};
 pub use rustix::process::Signal;
+pub use s3::S3Server;
 pub use usage::{bytes_in, cpu_ms, cpu_with_children_ms, metric, peak_rss_kib, rss_kib};
 
 use std::io;

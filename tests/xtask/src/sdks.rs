@@ -20,6 +20,9 @@ pub(crate) const TYPESCRIPT_PROJECTS: [&str; 3] = ["order", "environments", "bey
 /// Temporal's command line, as conda-forge names it.
 const COMMAND: &str = "temporalio-cli=1.7.0";
 
+/// The S3 server of the tests. Version 4.18 takes no write for 15 s after each start.
+const S3_SERVER: &str = "seaweedfs=4.09";
+
 /// Returns Temporal's command line, which has the development server. Installs it if it is missing.
 pub(crate) fn temporal_command() -> Result<PathBuf, String> {
     let missing = "Temporal's command line comes with micromamba; install micromamba";
@@ -93,6 +96,7 @@ fn install_sdks() -> Result<(), String> {
     let typescript = folder.join("typescript");
     copy_files(&sources.join("typescript"), &typescript)?;
     install_program("temporal", COMMAND)?;
+    install_program("weed", S3_SERVER)?;
     let requirements = sources.join("python/requirements.txt");
     let lock = sources.join("typescript/package-lock.json");
     let safe_exit = read(&sources.join("python/safe_exit.py"))?;

@@ -12,6 +12,7 @@ mod activity_task;
 pub mod admin;
 mod answer;
 mod api_key;
+mod archive;
 mod attempt_sdks;
 mod batch;
 mod call;
@@ -20,9 +21,12 @@ mod count;
 mod deliver;
 mod deployment;
 mod execution;
+mod follow_log;
 mod health;
 mod history;
+mod hold;
 mod import;
+mod keep_packs;
 mod limits;
 mod message;
 mod namespace;
@@ -83,7 +87,7 @@ use steadfast_engine::mutation::TaskToken;
 use steadfast_engine::read::namespace::{self as namespaces, StoredNamespace};
 use steadfast_engine::rules::Rule;
 use steadfast_engine::tables::Limits;
-use steadfast_engine::{Mutation, Reply};
+use steadfast_engine::{Mutation, Refusal, Reply};
 use steadfast_net::Listener;
 use steadfast_proto::temporal::common::v1::WorkerVersionCapabilities;
 use steadfast_proto::temporal::deployment::v1::WorkerDeploymentOptions;
@@ -103,6 +107,8 @@ pub(crate) const STREAMS_MAX: u32 = 10_000;
 /// Limit of headers in bytes. Errors travel as headers and may hold long stack traces: HTTP/2's
 /// usual 16 KiB would lose the answer.
 pub(crate) const HEADER_BYTES_MAX: u32 = 1024 * 1024;
+/// Limits how often one call recalls histories. The caller's retry goes on where the call has ended.
+const RECALLS_MAX: usize = 64;
 
 /// Why the gRPC port stopped being served.
 #[derive(Debug, thiserror::Error)]
@@ -291,13 +297,27 @@ impl Api {
         self.shard.read().await.map_err(status::convert_unavailable)
     }
 
-    /// Proposes a mutation and waits for the reply.
-    pub(crate) async fn propose(&self, class: Class, mutation: Mutation) -> Result<Reply, Status> {
-        self.shard
-            .propose(class, mutation)
-            .await
-            .map_err(status::convert_unavailable)?
-            .map_err(status::convert_refusal)
+    /// Proposes a mutation and waits for the reply. If the mutation needs moved histories, recalls
+    /// them and proposes it again.
+    pub(crate) async fn propose(
+        &self,
+        class: Class,
+        mut mutation: Mutation,
+    ) -> Result<Reply, Status> {
+        let mut recalls = 0;
+        loop {
+            // Of the mutations of clients, only a reset reads histories. The others need no copy.
+            let is_reset = matches!(mutation, Mutation::ResetWorkflowExecution(_));
+            let again = (is_reset && recalls < RECALLS_MAX).then(|| Box::new(mutation.clone()));
+            let outcome = self.shard.propose(class, mutation).await;
+            let runs;
+            (runs, mutation) = match (outcome.map_err(status::convert_unavailable)?, again) {
+                (Err(Refusal::Moved(runs)), Some(again)) => (runs, *again),
+                (outcome, _) => return outcome.map_err(status::convert_refusal),
+            };
+            Box::pin(crate::packs::recall(&self.shard.core, runs)).await?;
+            recalls += 1;
+        }
     }
 
     /// Proposes a mutation whose reply holds no data.

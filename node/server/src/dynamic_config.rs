@@ -112,6 +112,11 @@ impl ConfigFile {
                 if let Some(why) = loaded.iter().find_map(obstacle) {
                     tracing::error!("{file}: {why}; until then, the notifications wait");
                 }
+                for (key, json) in &loaded {
+                    if let Some(why) = crate::packs::find_obstacle(shard, key, json) {
+                        tracing::error!("{file}: {why}");
+                    }
+                }
                 for refusal in refused_rules(&shard.view(), loaded) {
                     tracing::error!("{file} has a rule that cannot work yet: {refusal}");
                 }

@@ -13,6 +13,7 @@ pub(crate) mod nexus_tasks;
 mod notifications;
 mod outbox;
 pub mod outgoing;
+mod packs;
 mod poll;
 pub mod queries;
 mod queues;
@@ -28,6 +29,7 @@ pub(crate) use poll::Found;
 pub use poll::Polled;
 
 use crate::notification::Secrets;
+use crate::packs::Packs;
 use crate::shard::{
     self, Claimed, Core, Duties, Machine, Office, Shard, ShardLoops, ShardParts, Work,
 };
@@ -50,6 +52,7 @@ pub(crate) struct Leader {
     notifications: notifications::Notifications,
     pub(crate) nexus_tasks: nexus_tasks::NexusTasks,
     batch_jobs: batch::BatchJobs,
+    packs: packs::PackWork,
     pub(crate) workers: workers::Workers,
     pub(crate) version_pollers: version_pollers::VersionPollers,
 }
@@ -68,6 +71,7 @@ struct LeaderDuties {
     updates: updates::Updates,
     outbound: OnceLock<Arc<dyn outgoing::Outbound>>,
     notification_secrets: ArcSwapOption<Secrets>,
+    packs: Packs,
     /// Only a test server has this.
     time_skipping: OnceLock<time_skipping::TimeSkipping>,
 }
@@ -92,6 +96,7 @@ impl Duties for LeaderDuties {
             notifications: notifications::Notifications::default(),
             nexus_tasks: nexus_tasks::NexusTasks::new(core.sizes.request_bytes()),
             batch_jobs: batch::BatchJobs::default(),
+            packs: packs::PackWork::default(),
             workers: workers::Workers::new(core.sizes.worker_bytes),
             version_pollers: version_pollers::VersionPollers::new(),
         })
@@ -99,16 +104,18 @@ impl Duties for LeaderDuties {
 
     fn loops<'a>(&self, core: &'a Core, office: &'a Office) -> BoxFuture<'a, ()> {
         queues::prepare(core, Leader::of(office));
-        Box::pin(shard::run_all([
+        let loops = shard::run_all([
             Box::pin(timers::run(core, office)),
             Box::pin(outbox::run(core, office)),
             Box::pin(outgoing::run(core, office)),
             Box::pin(notifications::run(core, office)),
             Box::pin(batch::run(core, office)),
+            Box::pin(packs::run(core, office)),
             Box::pin(shard::propose_marks(core, office)),
             Box::pin(shard::watch_lost_tasks(core, office)),
             Box::pin(queues::watch(core, office)),
-        ]))
+        ]);
+        Box::pin(shard::after_hold(core, office, loops))
     }
 
     fn resume(&self, office: &Office) {
@@ -179,6 +186,13 @@ impl Duties for LeaderDuties {
         page.gauge("outgoing_calls_in_flight", calls.in_flight as u64);
         page.gauge("outgoing_breakers_open", calls.open_breakers as u64);
         notifications::render(core, page);
+        packs::render(core, page);
+    }
+}
+
+impl Core {
+    pub(crate) fn packs(&self) -> &Packs {
+        &LeaderDuties::of(self).packs
     }
 }
 

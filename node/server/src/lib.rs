@@ -19,6 +19,7 @@ mod limiter;
 pub mod node;
 pub mod notification;
 pub mod open_files;
+pub mod packs;
 mod readers;
 pub mod restore;
 pub mod shard;

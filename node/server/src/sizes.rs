@@ -124,6 +124,11 @@ impl Sizes {
         part(self.memory_bytes, 16)
     }
 
+    /// Limits the pack that the leader writes, the reads of packs in progress, and their cache: each.
+    pub(crate) fn pack_bytes(&self) -> usize {
+        part(self.memory_bytes, 32)
+    }
+
     /// Returns the size of a loop's batch, whose limit in production is `usual`.
     pub(crate) fn batch(&self, usual: usize) -> usize {
         self.batch_max.clamp(1, usual)

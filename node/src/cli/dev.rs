@@ -9,7 +9,7 @@ mod startup;
 
 use crate::cli::proxy::backend::{Backend, Backends, Lane};
 use crate::cli::proxy::front::{CONNECTIONS_MAX, Front};
-use crate::cli::server::SeedArgs;
+use crate::cli::server::{ObjectStoreArgs, SeedArgs};
 use crate::cli::{Failure, one_thread_runtime, released, say, wait_for_stop_signal, watched};
 use child::{ChildEvent, ChildSpec};
 use file::{DevFile, DevNode};
@@ -69,6 +69,8 @@ pub(crate) struct MoreArgs {
     #[arg(long, env = "STEADFAST_NOTIFICATION_SECRET_FILE", value_name = "FILE")]
     notification_secret_file: Option<PathBuf>,
     #[command(flatten)]
+    object_store: ObjectStoreArgs,
+    #[command(flatten)]
     secure: SecureArgs,
 }
 
@@ -80,7 +82,8 @@ impl MoreArgs {
         let config = config.map(|file| format!("--dynamic-config-file={}", file.display()));
         let secrets = self.notification_secret_file.iter();
         let secrets = secrets.map(|file| format!("--notification-secret-file={}", file.display()));
-        config.chain(secrets).chain(memory).collect()
+        let store = self.object_store.flags();
+        config.chain(secrets).chain(memory).chain(store).collect()
     }
 }
 
@@ -215,6 +218,8 @@ pub(crate) async fn serve(
     let grpc = listen(args.port, "the front door, --port").await?;
     let http = listen(args.http_port, "the front door, --http-port").await?;
     let door = grpc.local_addr().map_err(file_error)?.to_string();
+    // Three nodes would each report the same mistake.
+    more.object_store.open(&args.seed.dynamic_config_value)?;
     let secured = more.secure.prepare(&data_dir)?;
     let mut specs = child_specs(args, &data_dir, &ports, &door, node_logs)?;
     for spec in &mut specs {

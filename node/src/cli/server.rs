@@ -2,10 +2,12 @@
 
 mod free_memory;
 mod heal;
+mod object_store;
 mod reload;
 mod security;
 mod stall;
 
+pub(crate) use object_store::ObjectStoreArgs;
 pub(crate) use security::ClientCertificates;
 
 use crate::cli::{Failure, released, wait_for_stop_signal};
@@ -13,13 +15,16 @@ use futures::FutureExt;
 use security::SecurityArgs;
 use std::collections::BTreeMap;
 use std::path::PathBuf;
+use std::sync::Arc;
 use std::time::{Duration, Instant};
 use steadfast_engine::{NEWEST_ENGINE_VERSION, OLDEST_ENGINE_VERSION};
+use steadfast_objects::Store;
 use steadfast_raft::{DEFAULT_HEARTBEAT_MS, HEARTBEAT_MS, Timing, Watchdog};
 use steadfast_server::config::{self, ConfigError};
 use steadfast_server::dynamic_config::ConfigFile;
 use steadfast_server::node::heal::has_found_damage;
 use steadfast_server::node::{Environment, Node, NodeOptions, StartError};
+use steadfast_server::packs::{self, PackSizes};
 use steadfast_server::shard::Seed;
 use steadfast_server::sizes::{DEFAULT_MEMORY_MIB, Sizes};
 use steadfast_storage::disk::RealDisk;
@@ -120,6 +125,11 @@ pub(crate) struct MoreArgs {
     /// the same file
     #[arg(long, env = "STEADFAST_DYNAMIC_CONFIG_FILE", value_name = "FILE")]
     dynamic_config_file: Option<PathBuf>,
+    /// Keep only this many bytes of the log behind a mark: tests cause a gap in a continuous backup
+    #[arg(long, hide = true)]
+    test_keep_log_bytes: Option<u64>,
+    #[command(flatten)]
+    object_store: ObjectStoreArgs,
     #[command(flatten)]
     security: SecurityArgs,
 }
@@ -317,6 +327,7 @@ fn run_once(args: ServerArgs, more: MoreArgs) -> Result<(), Ended> {
     if let Err(error) = rustix::thread::disable_transparent_huge_pages(true) {
         tracing::debug!(%error, "cannot switch transparent huge pages off");
     }
+    let store = more.object_store.open(&args.seed.dynamic_config_value)?;
     let audit_watchdog = Watchdog::default();
     let config = more.dynamic_config_file.as_deref().map(ConfigFile::load);
     let files = reload::Files {
@@ -343,8 +354,9 @@ fn run_once(args: ServerArgs, more: MoreArgs) -> Result<(), Ended> {
     }
     let runtime = steadfast_server::node::runtime("steadfast", api_threads()?)
         .map_err(|error| Failure::failed(format!("cannot start the async runtime: {error}")))?;
-    let sizes = Sizes::of_memory(more.memory_mib);
-    let result = runtime.block_on(serve(args, sizes, identity, files, audit_watchdog));
+    let mut sizes = Sizes::of_memory(more.memory_mib);
+    sizes.keep_bytes = more.test_keep_log_bytes.unwrap_or(sizes.keep_bytes);
+    let result = runtime.block_on(serve(args, sizes, identity, files, store, audit_watchdog));
     // Limits the wait, because a thread may hang in a system call.
     runtime.shutdown_timeout(Duration::from_millis(500));
     result
@@ -383,6 +395,7 @@ async fn serve(
     sizes: Sizes,
     identity: Identity,
     files: reload::Files,
+    store: Option<Arc<dyn Store>>,
     audit_watchdog: Watchdog,
 ) -> Result<(), Ended> {
     // A node without such files ends on SIGHUP, as other programs do, but not on `systemctl reload`.
@@ -395,6 +408,9 @@ async fn serve(
     tokio::pin!(asked);
     let mut environment = Environment::real_with(sizes).map_err(Failure::failed)?;
     environment.timing = Timing::of_heartbeat(Duration::from_millis(args.heartbeat_interval_ms));
+    if let Some(store) = &store {
+        object_store::check(&**store, &*environment.entropy).await?;
+    }
     let start = Node::start_secured(node_options(args, identity), environment, security.clone());
     // SIGTERM also ends a node that still waits for the other members of a new cluster.
     let node = tokio::select! {
@@ -406,6 +422,9 @@ async fn serve(
         })?,
         ended = &mut asked => return Ok(ended.map_err(Failure::failed)?),
     };
+    if let Some(store) = store {
+        packs::attach(node.shard(), store, PackSizes::of(&sizes));
+    }
     tracing::info!(node = id, version = env!("CARGO_PKG_VERSION"), "serves");
     let probe = stall::watch(node.shard()).map_err(Failure::failed)?;
     let reload = hangups.map(|hangups| {

@@ -3,6 +3,7 @@
 use super::stack::note;
 use super::status::{convert_fault, convert_refusal};
 use super::{Api, validate};
+use crate::packs;
 use crate::shard::Class;
 use bytes::{Bytes, BytesMut};
 use std::sync::Arc;
@@ -254,7 +255,8 @@ pub(super) async fn set_config(
     // A follower refuses the proposal, and its own secrets do not count.
     if let Some(json) = value.as_ref().filter(|_| api.shard.is_leader()) {
         let obstacle = crate::notification::find_obstacle(&api.shard, &key, json);
-        if let Some(why) = obstacle.map_err(|fault| convert_fault(&fault))? {
+        let obstacle = obstacle.map_err(|fault| convert_fault(&fault))?;
+        if let Some(why) = obstacle.or_else(|| packs::find_obstacle(&api.shard, &key, json)) {
             return Err(Status::invalid_argument(why));
         }
     }
@@ -283,6 +285,8 @@ pub(super) async fn local_history(
     let run = resolve(&view, namespace.number, &target.workflow_id, &target.run_id)
         .map_err(to_status)?
         .map_err(convert_refusal)?;
+    let (applied, moved) = (view.applied(), run.is_moved());
+    let (view, run) = packs::whole(&api.shard.core, view, run).await?;
     let (mut events, mut from) = (BytesMut::new(), 1);
     loop {
         let page = history::forward(&view, &run, from, run.next_event_id - 1, PAGE_BATCHES_MAX)
@@ -295,9 +299,10 @@ pub(super) async fn local_history(
         tokio::task::yield_now().await;
     }
     Ok(wire::LocalHistoryResponse {
-        applied: view.applied(),
+        applied,
         run_id: run.run_id.clone(),
         history: Bytes::from(events),
+        moved,
     })
 }
 

@@ -53,7 +53,9 @@ pub(crate) fn workflow_task(
     queries: BTreeMap<String, WorkflowQuery>,
     shard: &Shard,
 ) -> Result<Option<wire::PollWorkflowTaskQueueResponse>, Status> {
-    let Some(run) = run(tables, &task.token.run).map_err(|fault| convert_fault(&fault))? else {
+    let found = run(tables, &task.token.run).map_err(|fault| convert_fault(&fault))?;
+    // A moved run has closed since the task was claimed.
+    let Some(run) = found.filter(|run| !run.is_moved()) else {
         return Ok(None);
     };
     let from = match events {

@@ -2,13 +2,14 @@
 
 use super::answer::{self, Events};
 use super::status::{convert_fault, convert_refusal};
-use super::{Api, RequiredState, validate};
+use super::{Api, RequiredState, archive, validate};
+use crate::packs::{self, Laid};
 use crate::readers::Lane;
 use crate::shard::Class;
 use std::collections::BTreeMap;
 use steadfast_engine::effect::AssignedTask;
-use steadfast_engine::read::{describe, namespace, resolve};
-use steadfast_engine::{Mutation, Reply};
+use steadfast_engine::read::{StoredRun, describe, namespace, resolve};
+use steadfast_engine::{Fault, Mutation, Reply, Tables};
 use steadfast_proto::temporal::workflowservice::v1 as wire;
 use tonic::{Request, Status};
 
@@ -171,11 +172,12 @@ pub(crate) async fn delete_workflow_execution(
     request: Request<wire::DeleteWorkflowExecutionRequest>,
 ) -> Result<wire::DeleteWorkflowExecutionResponse, Status> {
     let request = request.into_inner();
-    api.namespace(&request.namespace, RequiredState::Open)
-        .await?;
+    let namespace = api.namespace_number(&request.namespace).await?;
     let target = validate::execution(&request.namespace, request.workflow_execution.as_ref())?;
-    api.propose(Class::Drains, Mutation::DeleteWorkflowExecution(target))
-        .await?;
+    let mutation = Mutation::DeleteWorkflowExecution(target.clone());
+    if let Err(refusal) = api.propose(Class::Drains, mutation).await {
+        archive::delete(api, namespace, &target, refusal).await?;
+    }
     Ok(wire::DeleteWorkflowExecutionResponse {})
 }
 
@@ -190,24 +192,41 @@ pub(crate) async fn describe_workflow_execution(
     let target = validate::execution(&request.namespace, request.execution.as_ref())?;
     let view = api.read().await?;
     let to_status = |fault| convert_fault(&fault);
-    let run = resolve(&view, namespace.number, &target.workflow_id, &target.run_id)
-        .map_err(to_status)?
-        .map_err(convert_refusal)?;
-    let parent_namespace_id = match describe::parent_namespace(&run) {
-        Some(number) => namespace::by_number(&view, number)
-            .map_err(to_status)?
-            .map(|parent| parent.id.clone())
-            .unwrap_or_default(),
-        None => String::new(),
+    let found = resolve(&view, namespace.number, &target.workflow_id, &target.run_id);
+    let run = match found.map_err(to_status)?.map_err(convert_refusal) {
+        Ok(run) => run,
+        Err(refusal) => {
+            drop(view);
+            let (laid, run) = archive::find(api, namespace.number, &target, refusal).await?;
+            let parent_id = parent_namespace_id(&laid, &run).map_err(to_status)?;
+            let read = move || describe::workflow_execution(&laid, &run, parent_id);
+            return Ok(api.shard.readers().once(Lane::Short, read).await?);
+        }
     };
+    let parent_namespace_id = parent_namespace_id(&view, &run).map_err(to_status)?;
     let callbacks = run.added.callbacks.map_or(0, |totals| totals.count);
     let is_small =
         run.pending_activities + run.pending_children + callbacks <= SMALL_DESCRIPTION_MAX;
-    let read = move || describe::workflow_execution(&view, &run, parent_namespace_id);
-    let mut described = match is_small {
-        true => read().map_err(to_status)?,
-        false => api.shard.readers().once(Lane::Long, read).await?,
+    let describe = |laid: Laid| {
+        let (run, parent_id) = (run.run.clone(), parent_namespace_id.clone());
+        let read = move || describe::workflow_execution(&laid, &*laid.run(&run)?, parent_id);
+        async move {
+            match is_small {
+                true => Ok(read()?),
+                false => api.shard.readers().once(Lane::Long, read).await,
+            }
+        }
     };
+    let mut described = packs::read(&api.shard.core, view, describe).await?;
     crate::leader::outgoing::show_blocked(&api.shard, namespace.number, &mut described);
     Ok(described)
+}
+
+/// Returns the empty text without a parent, and after the deletion of its namespace.
+fn parent_namespace_id(tables: &dyn Tables, run: &StoredRun) -> Result<String, Fault> {
+    let Some(number) = describe::parent_namespace(run) else {
+        return Ok(String::new());
+    };
+    let parent = namespace::by_number(tables, number)?;
+    Ok(parent.map(|it| it.id.clone()).unwrap_or_default())
 }

@@ -5,7 +5,8 @@ mod older_clients;
 use super::call::Call;
 use super::status::{convert_fault, convert_refusal, convert_unavailable, invalid};
 use super::token::{self, HistoryToken};
-use super::{Api, validate};
+use super::{Api, archive, validate};
+use crate::packs::{self, Laid};
 use crate::shard::View;
 use bytes::Bytes;
 use std::time::Duration;
@@ -42,12 +43,18 @@ pub(crate) async fn get_workflow_execution_history(
         true => closed_soon(api, namespace, &target, deadline).await,
         false => None,
     };
-    let (run, view) = match early {
-        Some(closed) => closed,
+    let found = match early {
+        Some(closed) => Ok(closed),
         None => {
             let view = api.read().await?;
-            (find(&view, namespace, &target)?, view)
+            find(&view, namespace, &target).map(|run| (run, view))
         }
+    };
+    let archived = found.is_err();
+    let (view, run) = match found {
+        Ok((run, view)) => packs::whole(&api.shard.core, view, run).await?,
+        Err(refusal) if request.skip_archival => return Err(refusal),
+        Err(refusal) => archive::find(api, namespace, &target, refusal).await?,
     };
     let nexus_context = run.added.nexus_context.as_deref().cloned();
     let reading = Reading {
@@ -67,6 +74,7 @@ pub(crate) async fn get_workflow_execution_history(
         answer.history = older_clients::show_next_run(answer.history);
     }
     answer.propagated_nexus_serialization_context = nexus_context;
+    answer.archived = archived;
     Ok(answer)
 }
 
@@ -80,7 +88,10 @@ pub(crate) async fn get_workflow_execution_history_reverse(
     let token = token::read_history(&request.next_page_token, true)?;
     restrict_to_token(&mut target, token.as_ref())?;
     let view = api.read().await?;
-    let run = find(&view, namespace, &target)?;
+    let (view, run) = match find(&view, namespace, &target).map(|run| (run, view)) {
+        Ok((run, view)) => packs::whole(&api.shard.core, view, run).await?,
+        Err(refusal) => archive::find(api, namespace, &target, refusal).await?,
+    };
     let from = token.map_or(run.next_event_id - 1, |token| token.next);
     let page = history::backward(&view, &run, from, batches(request.maximum_page_size))
         .map_err(|fault| convert_fault(&fault))?;
@@ -162,7 +173,7 @@ struct Reading<'api> {
 
 impl Reading<'_> {
     /// Waits until the run closes, or the time is over, or the run has an event after `past`.
-    async fn wait(&mut self, old: View, past: Option<i64>) -> Result<View, Status> {
+    async fn wait(&mut self, old: Laid, past: Option<i64>) -> Result<Laid, Status> {
         // While a view exists, each write copies the part of the overlay that it changes.
         drop(old);
         let (shard, named) = (&self.api.shard, &self.run.run);
@@ -171,22 +182,20 @@ impl Reading<'_> {
             None => shard.run_closed(named, self.deadline).await,
         };
         let view = view.map_err(convert_unavailable)?;
-        match run(&view, &self.run.run).map_err(|fault| convert_fault(&fault))? {
-            Some(run) => self.run = run,
-            None => {
-                let (workflow_id, run_id) = (&self.run.run.id, &self.run.run_id);
-                return Err(convert_refusal(
-                    steadfast_engine::read::target::run_not_found(workflow_id, run_id),
-                ));
-            }
-        }
-        Ok(view)
+        let Some(run) = run(&view, named).map_err(|fault| convert_fault(&fault))? else {
+            return Err(convert_refusal(
+                steadfast_engine::read::target::run_not_found(&named.id, &self.run.run_id),
+            ));
+        };
+        let tables;
+        (tables, self.run) = packs::whole(&shard.core, view, run).await?;
+        Ok(tables)
     }
 
     /// Returns only the close event. Waits for it even if the caller did not ask to wait.
     async fn close_event(
         mut self,
-        mut view: View,
+        mut view: Laid,
     ) -> Result<wire::GetWorkflowExecutionHistoryResponse, Status> {
         if self.run.close.is_none() {
             view = self.wait(view, None).await?;
@@ -206,7 +215,7 @@ impl Reading<'_> {
 
     async fn page(
         mut self,
-        mut view: View,
+        mut view: Laid,
         token: Option<HistoryToken>,
         batches_max: usize,
         with_tail: bool,
@@ -247,7 +256,7 @@ impl Reading<'_> {
         Ok(response(events, Bytes::new()))
     }
 
-    fn tail(&self, view: &View) -> Result<Bytes, Status> {
+    fn tail(&self, view: &Laid) -> Result<Bytes, Status> {
         history::tail(view, &self.run).map_err(|fault| convert_fault(&fault))
     }
 

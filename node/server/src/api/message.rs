@@ -7,9 +7,10 @@ use super::token::{self, AnyTask, DirectToken};
 use super::{Api, RequiredState, validate};
 use crate::leader::Leader;
 use crate::leader::queries::{self, QueryAnswer, QueryError, QueryTask};
+use crate::packs;
 use std::time::Duration;
 use steadfast_engine::Timestamp;
-use steadfast_engine::read::{StoredRun, describe, resolve};
+use steadfast_engine::read::{self, StoredRun, describe, resolve};
 use steadfast_proto::temporal::common::v1::{Link, link};
 use steadfast_proto::temporal::enums::v1::{
     QueryRejectCondition, QueryResultType, ResourceExhaustedCause, ResourceExhaustedScope,
@@ -38,7 +39,6 @@ pub(crate) async fn query_workflow(
     let run = resolve(&view, namespace.number, &target.workflow_id, &target.run_id)
         .map_err(|fault| convert_fault(&fault))?
         .map_err(convert_refusal)?;
-    drop(view);
     let link = |reason: &str| {
         let workflow = link::Workflow {
             namespace: request.namespace.clone(),
@@ -61,6 +61,8 @@ pub(crate) async fn query_workflow(
     let query = request.query.unwrap_or_default();
     let deadline = call.query_deadline();
     ready(&run, api.shard.known_time(), deadline)?;
+    // The caller learns of a failed store, and the worker's poll finds a moved history in memory.
+    packs::whole(&api.shard.core, view, run.clone()).await?;
     let outcome = queries::query(&api.shard, &run, query, deadline).await;
     match outcome.map_err(query_error)? {
         QueryAnswer::Answered(query_result) => Ok(wire::QueryWorkflowResponse {
@@ -130,7 +132,7 @@ fn query_error(error: QueryError) -> Status {
 }
 
 /// Returns the answer of a poll that got a query without a workflow task.
-pub(crate) fn query_task(
+pub(crate) async fn query_task(
     api: &Api,
     task: QueryTask,
     sticky: bool,
@@ -140,7 +142,15 @@ pub(crate) fn query_task(
         namespace: task.run.namespace,
         id: task.id,
     };
-    let answer = answer::query_task(&api.shard.view(), &task.run, events, &token, task.query)?;
+    let view = api.shard.view();
+    let Some(run) = read::run(&view, &task.run).map_err(|fault| convert_fault(&fault))? else {
+        return Ok(Response::new(Default::default()));
+    };
+    // An error would pause the worker's polls for all workflows. The query times out instead.
+    let Ok((tables, _)) = packs::whole(&api.shard.core, view, run).await else {
+        return Ok(Response::new(Default::default()));
+    };
+    let answer = answer::query_task(&tables, &task.run, events, &token, task.query)?;
     Ok(Response::new(answer.unwrap_or_default()))
 }
 

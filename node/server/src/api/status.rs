@@ -3,6 +3,7 @@
 mod fit;
 
 use crate::access::Denied;
+use crate::packs::PackError;
 use crate::readers::ReadError;
 use crate::shard::Unavailable;
 use bytes::Bytes;
@@ -70,6 +71,7 @@ pub(crate) fn convert_refusal(refusal: Refusal) -> Status {
         Refusal::AlreadyExists(message) => Status::already_exists(message),
         Refusal::Unimplemented(message) => Status::unimplemented(message),
         Refusal::Quarantined(message) => Status::internal(message),
+        Refusal::Moved(_) => Status::unavailable(message),
         Refusal::NexusOperationAlreadyStarted {
             start_request_id,
             run_id,
@@ -108,6 +110,7 @@ pub(crate) fn convert_unavailable(unavailable: Unavailable) -> Status {
         Unavailable::NoLeader
         | Unavailable::Unknown
         | Unavailable::Stopping
+        | Unavailable::Held
         | Unavailable::StatesDiffer => Status::unavailable(message),
         Unavailable::NotLeader => {
             let mut status = Status::unavailable(message);
@@ -156,6 +159,17 @@ impl From<ReadError> for Status {
             }
             ReadError::Unavailable(unavailable) => convert_unavailable(unavailable),
             ReadError::Fault(fault) => convert_fault(&fault),
+        }
+    }
+}
+
+impl From<PackError> for Status {
+    fn from(error: PackError) -> Self {
+        match error {
+            PackError::Gone => not_found(error.to_string()),
+            PackError::Unavailable(why) => Status::unavailable(why),
+            PackError::Lost(why) => Status::data_loss(why),
+            PackError::Read(error) => error.into(),
         }
     }
 }

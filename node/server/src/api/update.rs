@@ -7,7 +7,9 @@ use super::status::{
 };
 use super::{Api, validate};
 use crate::leader::updates::{FULL, WaitOutcome, Waiter};
+use crate::packs::{self, Laid};
 use crate::shard::{Class, Unavailable};
+use std::future::ready;
 use steadfast_engine::effect::UpdateEnd;
 use steadfast_engine::id::{NamespaceNumber, RunRef};
 use steadfast_engine::read::namespace::by_number;
@@ -109,9 +111,8 @@ async fn wait_for(
         Ok(Stage::Admitted | Stage::Unspecified) | Err(_) => true,
     };
     let waited = waiter
-        .wait(&api.shard, run, sequence, reached, deadline)
-        .await
-        .map_err(convert_unavailable)?;
+        .wait_or_fetch(&api.shard, run, sequence, reached, deadline)
+        .await?;
     match &waited {
         WaitOutcome::Reached(found)
             if !reached(found)
@@ -254,11 +255,12 @@ pub(crate) async fn poll_workflow_execution_update(
     let run = resolve(&view, namespace, &target.workflow_id, &target.run_id)
         .map_err(to_status)?
         .map_err(convert_refusal)?;
-    let Some(found) = find(&view, &run, &update_id).map_err(to_status)? else {
+    let look = |laid: &Laid| Ok(find(laid, &*laid.run(&run.run)?, &update_id)?);
+    let found = packs::read(&api.shard.core, view, |laid| ready(look(&laid))).await?;
+    let Some(found) = found else {
         return Err(not_found(format!("update {update_id:?} not found")));
     };
     let (run, run_id) = (run.run.clone(), run.run_id.clone());
-    drop(view);
     let stage = stage_of(request.wait_policy);
     let waited = wait_for(api, &call, &waiter, (&run, found.sequence), stage).await?;
     let (stage, outcome) = stage_and_outcome(convert_wait_outcome(waited)?.stage);

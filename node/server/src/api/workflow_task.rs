@@ -56,7 +56,9 @@ pub(crate) async fn poll_workflow_task_queue(
             )?;
             Ok(response)
         }
-        Some(Found::Direct(DirectTask::Query(query, _))) => message::query_task(api, query, sticky),
+        Some(Found::Direct(DirectTask::Query(query, _))) => {
+            Box::pin(message::query_task(api, query, sticky)).await
+        }
         Some(Found::Task(AssignedTask::Activity(_)) | Found::Direct(DirectTask::Nexus(_)))
         | None => Ok(Response::new(Default::default())),
     }

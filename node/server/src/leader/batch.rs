@@ -2,6 +2,7 @@
 //! each of them, at a limited rate.
 
 use super::Leader;
+use crate::packs::{PackError, recall};
 use crate::readers::{Lane, ReadError};
 use crate::shard::{Class, Core, Office, Unavailable};
 use futures::future::join_all;
@@ -13,7 +14,7 @@ use std::time::Duration;
 use steadfast_engine::id::RunRef;
 use steadfast_engine::mutation::{BatchStep, BatchTarget};
 use steadfast_engine::read::batch::{self, StoredBatchJob, Targets};
-use steadfast_engine::{Fault, Mutation};
+use steadfast_engine::{Fault, Mutation, Refusal};
 use steadfast_proto::temporal::workflowservice::v1::StartBatchOperationRequest;
 use steadfast_proto::temporal::workflowservice::v1::start_batch_operation_request::Operation;
 use tokio::sync::Notify;
@@ -272,7 +273,8 @@ impl Steps<'_> {
         match (self.propose(stored, steps).await, first) {
             (Proposed::All, _) => true,
             (Proposed::Refused, Some(first)) => {
-                // Not even the first step was applied, although it was the next one. So it panics.
+                // Not even the first step was applied, although it was the next one. So it panics,
+                // or its history is lost.
                 self.propose(stored, vec![BatchStep::Skip(first)]).await;
                 false
             }
@@ -299,13 +301,23 @@ impl Steps<'_> {
         let outcomes = outcomes
             .into_iter()
             .map(|outcome| outcome.unwrap_or(Err(Unavailable::Unknown)));
-        let (mut applied, mut refused) = (0, 0);
+        let (mut applied, mut refused, mut moved) = (0, 0, None);
         for outcome in outcomes {
             match outcome {
                 Ok(Ok(_)) => applied += 1,
+                Ok(Err(Refusal::Moved(runs))) => moved = moved.or(Some(runs)),
                 Ok(Err(_)) => refused += 1,
                 Err(_) => {}
             }
+        }
+        if let Some(runs) = moved {
+            // The steps after the refused one were out of turn, so they come again too.
+            match recall(self.core, runs).await {
+                Ok(()) => {}
+                Err(PackError::Lost(_)) if applied == 0 => return Proposed::Refused,
+                Err(_) => sleep(RECHECK).await,
+            }
+            return Proposed::Some;
         }
         match (applied, refused) {
             (applied, _) if applied == wanted => Proposed::All,

@@ -9,7 +9,7 @@ use futures::future::join_all;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 use steadfast_engine::tables::MessageRef;
-use steadfast_engine::{Mutation, resume};
+use steadfast_engine::{Mutation, Refusal, resume};
 use steadfast_planted::{Bug, planted};
 use tokio::sync::Notify;
 use tokio::time::sleep;
@@ -113,7 +113,12 @@ async fn propose(core: &Core, office: &Office, messages: &[MessageRef], walk: &m
     for outcome in join_all(replies).await {
         match outcome {
             Ok(Ok(Ok(_))) => walk.delivered = true,
-            Ok(Ok(Err(_))) => walk.refused += 1,
+            Ok(Ok(Err(refusal))) => {
+                walk.refused += 1;
+                if let Refusal::Moved(runs) = refusal {
+                    Leader::of(office).packs.recall_soon(runs);
+                }
+            }
             // The outcome is unknown.
             Ok(Err(_)) | Err(_) => {}
         }

@@ -2,15 +2,18 @@
 //! rejected or aborted update ended. Only the effect of the mutation has this end, so it is kept
 //! here for the clients that wait at that moment.
 
-use crate::shard::{Shard, Unavailable, View};
+use crate::packs::{self, Laid, PackError};
+use crate::readers::ReadError;
+use crate::shard::{Shard, Unavailable};
 use parking_lot::Mutex;
 use std::collections::BTreeMap;
+use std::future::ready;
 use std::sync::Arc;
 use std::time::Duration;
 use steadfast_engine::effect::UpdateEnd;
 use steadfast_engine::id::{NamespaceNumber, RunRef};
 use steadfast_engine::read::update::{FoundUpdate, find};
-use steadfast_engine::{Fault, read};
+use steadfast_engine::read;
 use tokio::sync::Notify;
 use tokio::time::{Instant, timeout_at};
 
@@ -154,6 +157,25 @@ impl Waiter {
         reached: impl Fn(&FoundUpdate) -> bool,
         deadline: Instant,
     ) -> Result<WaitOutcome, Unavailable> {
+        let waited = self.wait_or_fetch(shard, run, sequence, reached, deadline);
+        waited.await.map_err(|error| match error {
+            PackError::Read(ReadError::Unavailable(unavailable)) => unavailable,
+            other => {
+                tracing::error!(error = %other, "a read for an update failed");
+                Unavailable::Stopping
+            }
+        })
+    }
+
+    /// As [`Waiter::wait`], with the reason why the outcome in a moved history cannot be read.
+    pub(crate) async fn wait_or_fetch(
+        &self,
+        shard: &Shard,
+        run: &RunRef,
+        sequence: u64,
+        reached: impl Fn(&FoundUpdate) -> bool,
+        deadline: Instant,
+    ) -> Result<WaitOutcome, PackError> {
         let mut gone_since = None;
         loop {
             let changed = self.look.notified();
@@ -165,7 +187,8 @@ impl Waiter {
             }
             let now = Instant::now();
             let over = now >= deadline || shard.polls_end().is_cancelled();
-            let until = match find_update(&shard.view(), run, &self.name.update_id, sequence)? {
+            let find = |laid| ready(find_update(&laid, run, &self.name.update_id, sequence));
+            let until = match packs::read(&shard.core, shard.view(), find).await? {
                 Some(found) if over || reached(&found) => return Ok(WaitOutcome::Reached(found)),
                 Some(_) => deadline,
                 None => {
@@ -208,19 +231,15 @@ impl Drop for Waiter {
 
 /// Returns the update from the state, if the state still has the requested one.
 fn find_update(
-    view: &View,
+    tables: &Laid,
     run: &RunRef,
     update_id: &str,
     sequence: u64,
-) -> Result<Option<FoundUpdate>, Unavailable> {
-    let broken = |fault: Fault| {
-        tracing::error!(%fault, "a read for an update failed");
-        Unavailable::Stopping
-    };
-    let Some(run) = read::run(view, run).map_err(broken)? else {
+) -> Result<Option<FoundUpdate>, ReadError> {
+    let Some(run) = read::run(tables, run)? else {
         return Ok(None);
     };
-    let found = find(view, &run, update_id).map_err(broken)?;
+    let found = find(tables, &run, update_id)?;
     Ok(found.filter(|found| found.sequence == sequence))
 }
 

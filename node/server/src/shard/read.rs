@@ -24,7 +24,7 @@ impl Shard {
 }
 
 impl Core {
-    pub(super) async fn read(&self) -> Result<View, Unavailable> {
+    pub(crate) async fn read(&self) -> Result<View, Unavailable> {
         let until = Instant::now() + LEADER_WAIT;
         loop {
             self.wait_for_office().await?;

@@ -4,7 +4,8 @@ use super::http::callback_url_for_workers;
 use super::{PAUSE, outcome};
 use crate::leader::nexus_tasks::{NoAnswer, Offered, Receipt};
 use crate::leader::{Leader, LeaderDuties};
-use crate::readers::Lane;
+use crate::packs::{self, PackError};
+use crate::readers::{Lane, ReadError};
 use crate::shard::{Class, Core, Office, Unavailable};
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::time::Duration;
@@ -275,12 +276,19 @@ impl Attempt<'_> {
         let mutation = Mutation::CompleteNexusOperation { token, completion };
         let reply = self.propose(mutation).await?;
         if let (Err(Refusal::NotFound(_)), Some(since)) = (&reply, closed_at) {
-            let view = self.core.view();
-            let read = move || has_arrived(&view, &operation, failure.as_deref(), since);
-            let has_arrived = self.core.readers.slice(Lane::Long, read).await.ok()?;
-            // A caller that cannot be read has not shown that it got the outcome.
-            if has_arrived.unwrap_or(false) {
-                return Some(CallOutcome::Accepted);
+            let read = |laid| {
+                let (operation, failure) = (operation.clone(), failure.clone());
+                let read = move || has_arrived(&laid, &operation, failure.as_deref(), since);
+                async move { Ok(self.core.readers.slice(Lane::Long, read).await??) }
+            };
+            match packs::read(self.core, self.core.view(), read).await {
+                Ok(true) => return Some(CallOutcome::Accepted),
+                // A caller that cannot be read has not shown that it got the outcome.
+                Ok(false)
+                | Err(PackError::Gone | PackError::Lost(_))
+                | Err(PackError::Read(ReadError::Fault(_))) => {}
+                Err(PackError::Unavailable(why)) => return refused("UNAVAILABLE", &why),
+                Err(PackError::Read(ReadError::Full(_) | ReadError::Unavailable(_))) => return None,
             }
         }
         match reply {

@@ -83,6 +83,9 @@ async fn act(args: AllArgs) -> Result<(), Failure> {
             let leader = leader_of(&mut near, &status).await?;
             return quarantine::act(action, leader, args.output).await;
         }
+        AnyAction::ReleaseHold => {
+            return release_hold(leader_of(&mut near, &status).await?, args.output).await;
+        }
         AnyAction::UpdateMember(update) => {
             return update_member(leader_of(&mut near, &status).await?, update, args.output).await;
         }
@@ -145,6 +148,17 @@ async fn raise_engine_version(
         &format!("the engine version is {version}"),
         &serde_json::json!({"engine_version": version}),
     )
+}
+
+async fn release_hold(mut leader: Admin, output: Output) -> Result<(), Failure> {
+    let was_held = change(leader.release_hold(admin::ReleaseHoldRequest {}))
+        .await?
+        .was_held;
+    let text = match was_held {
+        true => "the hold is released; overdue timers fire now, and workers get their tasks",
+        false => "the cluster is not held",
+    };
+    done(output, text, &serde_json::json!({"was_held": was_held}))
 }
 
 async fn update_member(mut leader: Admin, args: UpdateArgs, output: Output) -> Result<(), Failure> {

@@ -66,6 +66,9 @@ impl Shard {
         if self.polls_end().is_cancelled() {
             return Ok(None);
         }
+        if self.leads_held_cluster() {
+            return Err(Unavailable::Held);
+        }
         // The result would be refused. The task would run in vain, and its retries would slow down.
         if core.is_disk_full() {
             return Err(Unavailable::DiskLow);

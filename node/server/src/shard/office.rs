@@ -36,6 +36,8 @@ pub(crate) struct Office {
     serves: AtomicBool,
     /// True while this node hands over the leadership. It proposes nothing new then.
     resigning: AtomicBool,
+    /// True once this office has seen that the cluster is not held.
+    pub(super) is_free: AtomicBool,
     /// Makes the leader leave this office and take the next one.
     pub(super) renewal: Notify,
     /// Makes the proposer add a mark to the log.
@@ -58,6 +60,7 @@ impl Office {
             work,
             serves: AtomicBool::new(false),
             resigning: AtomicBool::new(false),
+            is_free: AtomicBool::new(false),
             renewal: Notify::new(),
             mark_wanted: Notify::new(),
         };

@@ -24,6 +24,9 @@ pub enum Unavailable {
     /// The nodes' states differ and none has a majority, so writes are refused. Nothing was done.
     #[error("the nodes' states differ and none has a majority: writes are refused")]
     StatesDiffer,
+    /// The cluster was restored, and waits for its release. Nothing was done.
+    #[error("{}", steadfast_engine::hold::TEXT)]
+    Held,
     /// This node stops. Nothing was done.
     #[error("the node is stopping")]
     Stopping,

@@ -57,6 +57,8 @@ pub(super) enum AnyAction {
     /// List or release executions that were set aside because they met a bug
     #[command(subcommand)]
     Quarantine(QuarantineAction),
+    /// Let a cluster go on that `steadfast restore --hold` has made; this cannot be undone
+    ReleaseHold,
 }
 
 /// The actions of version 0.1.0.

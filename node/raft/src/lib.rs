@@ -27,6 +27,7 @@ mod inbound;
 mod leadership;
 mod link;
 mod log_hold;
+mod log_reader;
 mod log_store;
 mod machine;
 mod membership;
@@ -56,6 +57,7 @@ pub use config::{DEFAULT_HEARTBEAT_MS, HEARTBEAT_MS, RaftOptions, Timing};
 pub use exchange::{NoStatus, StatusExchange};
 pub use inbound::Inbound;
 pub use leadership::{Leader, Leadership};
+pub use log_reader::{LOG_READERS_MAX, LogReader};
 pub use machine::{
     Committed, Content, Fault, MissingFile, SnapshotFiles, SnapshotSource, SnapshotStage,
     StateMachine, WholeSnapshot,

@@ -3,10 +3,12 @@
 //! Such a peer needs all entries after its snapshot. If the leader purged them during the transfer,
 //! the peer would need the next snapshot, and under load it would never catch up.
 
+use crate::log_reader::LogReaders;
 use crate::node::PeerProgress;
 use crate::peer::NodeId;
 use parking_lot::Mutex;
 use std::collections::BTreeMap;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 use steadfast_storage::log::Log;
@@ -24,6 +26,7 @@ pub(crate) struct LogHolds {
     log: Log,
     limit_bytes: AtomicU64,
     holds: Mutex<BTreeMap<NodeId, Hold>>,
+    pub(crate) readers: Arc<LogReaders>,
 }
 
 #[derive(Debug)]
@@ -37,6 +40,7 @@ struct Hold {
 impl LogHolds {
     pub(crate) fn new(log: Log) -> LogHolds {
         LogHolds {
+            readers: Arc::new(LogReaders::new(log.clone())),
             log,
             limit_bytes: AtomicU64::new(HELD_BYTES_MAX),
             holds: Mutex::default(),
@@ -63,8 +67,8 @@ impl LogHolds {
         self.holds.lock().entry(peer).or_insert(new).progress_at = progress_at;
     }
 
-    /// Returns whether a purge up to `index` must wait for one of these followers. Ends the holds of
-    /// peers that have caught up, have left, have stalled or have reached the limit.
+    /// Returns whether a purge up to `index` must wait for a reader or one of these followers.
+    /// Ends the holds of peers that have caught up, have left, have stalled or have reached the limit.
     pub(crate) fn delays_purge(&self, index: u64, followers: &[PeerProgress]) -> bool {
         let written = self.log.counters().bytes;
         let limit_bytes = self.limit_bytes.load(Ordering::Relaxed);
@@ -89,6 +93,6 @@ impl LogHolds {
             }
             hold.progress_at.elapsed() < STALL_LIMIT
         });
-        !holds.is_empty()
+        self.readers.delay_purge(index, limit_bytes) || !holds.is_empty()
     }
 }

@@ -45,7 +45,7 @@ impl LogStore {
     }
 
     /// The same as [`LogStore::read`], but returns no entries when the first one is not in the log.
-    fn read_held(&self, from: u64, to: u64) -> io::Result<Vec<Entry>> {
+    pub(crate) fn read_held(&self, from: u64, to: u64) -> io::Result<Vec<Entry>> {
         let entries = self
             .log
             .read(from, to, READ_BYTES)

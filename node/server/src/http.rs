@@ -3,12 +3,14 @@
 mod guard;
 mod leader_probe;
 mod members;
+mod metrics_only;
 mod other_sites;
 mod port;
 mod web;
 
 pub use leader_probe::LeaderProbe;
 pub use members::{MEMBERS_PAGE, Member, Members};
+pub use metrics_only::serve_metrics;
 pub use other_sites::host_pattern;
 pub use web::StartPage;
 pub(crate) use web::Web;

@@ -4,11 +4,15 @@
 //! these changes durable, and the other members get the files of this mark. So all members begin with the same
 //! state and the same log position. Their logs are empty and continue from there.
 
+pub mod piece;
 mod progress;
+mod replay;
 mod survivor;
+pub mod timeline;
 
 pub use progress::Progress;
-pub use survivor::{SurvivorError, restore_from_data_dir, restore_survivor_with_keys};
+pub use replay::{Beginning, Outcome, restore_with_log};
+pub use survivor::{SurvivorError, restore_from_data_dir, restore_survivor};
 
 use crate::entropy::Entropy;
 use crate::shard::{StateRecord, View, convert_changes};
@@ -115,19 +119,41 @@ pub fn restore(
     entropy: &dyn Entropy,
     options: RestoreOptions,
 ) -> Result<Restored, RestoreError> {
-    restore_with_keys(disk, index, entropy, options).map(|(restored, _)| restored)
+    restore_changed(disk, index, entropy, options, |_| Ok(())).map(|(restored, _)| restored)
 }
 
-/// As [`restore`], and also returns the API keys of the new cluster.
-pub fn restore_with_keys(
+/// As [`restore`], but first changes the old cluster's state. Also returns the API keys.
+fn restore_changed<E: From<RestoreError>>(
     disk: &Arc<dyn Disk>,
     index: &Arc<dyn IndexFactory>,
     entropy: &dyn Entropy,
     options: RestoreOptions,
-) -> Result<(Restored, Vec<StoredApiKey>), RestoreError> {
-    let backup = Backup::open(disk.clone(), &options.backup)?;
+    change: impl FnOnce(&mut State) -> Result<(), E>,
+) -> Result<(Restored, Vec<StoredApiKey>), E> {
+    let backup = Backup::open(disk.clone(), &options.backup).map_err(RestoreError::from)?;
     let data_dirs = new_data_dirs(&**disk, &options)?;
-    let restored = write_data_dirs(disk, index, entropy, options, &backup, data_dirs.clone());
+    let total_bytes = file_bytes(backup.manifest()).saturating_mul(data_dirs.len() as u64);
+    let mut copier = Copier {
+        disk,
+        index,
+        progress: Progress::new("restoring", total_bytes),
+    };
+    let write = || -> Result<_, E> {
+        let backed_up_at = backup.manifest().position.ok_or(RestoreError::Empty)?;
+        let dir = data_dirs.values().next().ok_or(RestoreError::Empty)?;
+        let mut first = copier.copy(&Files::Backup(&backup), dir)?;
+        change(&mut first.1)?;
+        let dirs = data_dirs.clone();
+        Ok(write_data_dirs(
+            &mut copier,
+            entropy,
+            options,
+            first,
+            backed_up_at,
+            dirs,
+        )?)
+    };
+    let restored = write();
     if restored.is_err() {
         data_dirs.values().for_each(|dir| discard(&**disk, dir));
     }
@@ -171,38 +197,43 @@ fn new_data_dirs(
     Ok(data_dirs)
 }
 
+/// Copies states into new data directories.
+struct Copier<'a> {
+    disk: &'a Arc<dyn Disk>,
+    index: &'a Arc<dyn IndexFactory>,
+    progress: Progress,
+}
+
+impl Copier<'_> {
+    fn copy(&mut self, files: &Files<'_>, dir: &Path) -> Result<(Directory, State), RestoreError> {
+        let directory = Directory::open(self.disk.clone(), dir)?;
+        let mut state = State::open(self.disk, self.index, &directory)?;
+        state.install(files, &mut self.progress)?;
+        Ok((directory, state))
+    }
+}
+
+/// Begins the new cluster in the directory of its first member, and copies the state to the others.
 fn write_data_dirs(
-    disk: &Arc<dyn Disk>,
-    index: &Arc<dyn IndexFactory>,
+    copier: &mut Copier<'_>,
     entropy: &dyn Entropy,
     mut options: RestoreOptions,
-    backup: &Backup,
+    (first, mut state): (Directory, State),
+    backed_up_at: Position,
     data_dirs: BTreeMap<u64, PathBuf>,
 ) -> Result<(Restored, Vec<StoredApiKey>), RestoreError> {
-    let backed_up_at = backup.manifest().position.ok_or(RestoreError::Empty)?;
-    let mut first: Option<(State, NewCluster)> = None;
     for (id, peer) in &mut options.members {
         peer.node_uuid = entropy.node_uuid();
         tracing::debug!(node = id, uuid = %peer.node_uuid, "a new data directory");
     }
-    let total_bytes = file_bytes(backup.manifest()).saturating_mul(data_dirs.len() as u64);
-    let mut progress = Progress::new("restoring", total_bytes);
+    let begun = state.begin(entropy, &options)?;
+    let mut first = Some(first);
     for (id, dir) in &data_dirs {
-        let mut directory = Directory::open(disk.clone(), dir)?;
-        let mut state = State::open(disk, index, &directory)?;
-        let begun = match &first {
-            None => {
-                state.install(&Files::Backup(backup), &mut progress)?;
-                let begun = state.begin(entropy, &options)?;
-                first.insert((state, begun)).1.clone()
-            }
-            Some((with, begun)) => {
-                let pinned = with.store.manifest();
-                state.install(&Files::Pinned(&pinned), &mut progress)?;
-                begun.clone()
-            }
+        let mut directory = match first.take() {
+            Some(first) => first,
+            None => copier.copy(&Files::Pinned(&state.store.manifest()), dir)?.0,
         };
-        write_log(disk, &directory, &begun)?;
+        write_log(copier.disk, &directory, &begun)?;
         directory.log_marker().set()?;
         // The identity comes last, because no node starts without it.
         directory.establish(Identity {
@@ -216,7 +247,6 @@ fn write_data_dirs(
                 .collect(),
         })?;
     }
-    let (state, begun) = first.ok_or(RestoreError::Empty)?;
     // The engine limits the number of keys.
     let keys = api_key::page(&state.view(), "", usize::MAX)?;
     let restored = Restored {

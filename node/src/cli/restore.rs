@@ -1,21 +1,23 @@
 //! `steadfast restore`: creates the data directories of a new cluster from a backup, or from the data
 //! directory of a surviving node.
 
+mod from_store;
 mod protection;
 mod start_command;
 
+use crate::cli::backup::stored::{self, StoreArgs};
 use crate::cli::server::host_with_port_of;
 use crate::cli::{Failure, Output, backup, released, say};
 use protection::Protection;
 use start_command::start_command;
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
-use steadfast_engine::ENGINE_VERSION;
+use steadfast_engine::{ENGINE_VERSION, Timestamp, hold};
 use steadfast_raft::Peer;
 use steadfast_server::config::{self, ConfigError};
 use steadfast_server::node::Environment;
 use steadfast_server::restore::{
-    RestoreOptions, Restored, restore_survivor_with_keys, restore_with_keys,
+    Beginning, Outcome, RestoreOptions, restore_survivor, restore_with_log, timeline,
 };
 use steadfast_storage::directory::IDENTITY;
 
@@ -27,8 +29,9 @@ const HTTP_ADDRESS: &str = "0.0.0.0:8233";
 /// Options of `steadfast restore`.
 #[derive(Debug, Clone, clap::Args)]
 pub struct RestoreArgs {
-    /// Read the backup in this folder
-    #[arg(long, env = "STEADFAST_BACKUP", value_name = "DIR", default_value = "",
+    /// Read the backup in this folder, or the series at this URL
+    #[arg(long, env = "STEADFAST_BACKUP", value_name = "DIR|URL", default_value = "",
+          hide_env_values = true,
           hide_default_value = true, value_parser = released::optional_path())]
     pub backup: PathBuf,
     /// Write the data directories node-1, node-2, … into this folder; copy each to its machine
@@ -89,6 +92,24 @@ pub(crate) struct MoreArgs {
         value_name = "ID,ID"
     )]
     i_have_fenced: Vec<u64>,
+    /// Restore a series of `backup --follow` to this time, such as 2026-12-28T09:14:00Z, instead of
+    /// its end
+    #[arg(long, env = "STEADFAST_UNTIL", value_name = "TIME", value_parser = timeline::parse_time)]
+    until: Option<Timestamp>,
+    /// Let the new cluster fire nothing and take only reads until `steadfast cluster release-hold`
+    #[arg(long, env = "STEADFAST_HOLD")]
+    hold: bool,
+    #[command(flatten)]
+    store: StoreArgs,
+}
+
+impl MoreArgs {
+    fn beginning(&self) -> Beginning {
+        match self.hold {
+            true => Beginning::Held,
+            false => Beginning::AtOnce,
+        }
+    }
 }
 
 impl RestoreArgs {
@@ -161,7 +182,20 @@ pub(super) fn run_with(args: &RestoreArgs, more: &MoreArgs) -> Result<(), Failur
             return Err(Failure::Usage(text.to_owned()));
         }
     };
-    backup::refuse_series(&source)?;
+    let url = match more.from_data_dir {
+        Some(_) => None,
+        None => stored::url_of(&source)?,
+    };
+    if url.is_none() {
+        backup::refuse_series(&source)?;
+        more.store.refuse_key()?;
+        if more.until.is_some() {
+            return Err(Failure::Usage(format!(
+                "--until needs a series of `steadfast backup --follow`, and {} is none; check the path",
+                source.display()
+            )));
+        }
+    }
     let members = args.members()?;
     check_addresses(&members)?;
     config::check_cluster_name(&args.cluster_name)?;
@@ -174,20 +208,20 @@ pub(super) fn run_with(args: &RestoreArgs, more: &MoreArgs) -> Result<(), Failur
         members: members.clone(),
         engine_version: args.test_engine_version.unwrap_or(ENGINE_VERSION),
     };
-    let (restored, keys) = if more.from_data_dir.is_some() {
+    let (mut outcome, access, until) = if let Some(url) = url {
+        from_store::restore(&url, more, &environment, options)?
+    } else if more.from_data_dir.is_some() {
         let fenced = more.i_have_fenced.iter().copied().collect();
-        restore_survivor_with_keys(&environment, options, &fenced).map_err(Failure::failed)?
+        let outcome = restore_survivor(&environment, options, &fenced, more.beginning());
+        (outcome.map_err(Failure::failed)?, access, None)
     } else {
-        let Environment {
-            disk,
-            index,
-            entropy,
-            ..
-        } = &environment;
-        restore_with_keys(disk, index, &**entropy, options).map_err(Failure::failed)?
+        let no_log = &mut std::iter::empty();
+        let outcome = restore_with_log(&environment, options, no_log, more.beginning());
+        (outcome.map_err(Failure::failed)?, access, None)
     };
-    let protection = Protection::new(access, keys, restored.time);
-    print_result(args, more, &members, &restored, &protection);
+    let keys = std::mem::take(&mut outcome.keys);
+    let protection = Protection::new(access, keys, outcome.restored.time);
+    print_result(args, more, &members, &outcome, until, &protection);
     Ok(())
 }
 
@@ -195,9 +229,11 @@ fn print_result(
     args: &RestoreArgs,
     more: &MoreArgs,
     members: &BTreeMap<u64, Peer>,
-    restored: &Restored,
+    outcome: &Outcome,
+    until: Option<Timestamp>,
     protection: &Protection,
 ) {
+    let (restored, until) = (&outcome.restored, until.map(|it| it.to_proto().to_string()));
     if args.output == Output::Json {
         let dirs: BTreeMap<String, String> = restored
             .data_dirs
@@ -212,6 +248,8 @@ fn print_result(
             "open_runs": restored.open_runs,
             "data_dirs": dirs,
             "valid_api_keys": protection.key_ids(),
+            "until": until,
+            "held": outcome.is_held,
         });
         return say(&json.to_string());
     }
@@ -228,6 +266,14 @@ fn print_result(
     ));
     if more.from_data_dir.is_some() {
         say("changes that the old cluster acknowledged without that node are missing");
+    }
+    if let Some(until) = until {
+        say(&format!(
+            "it has each call that was acknowledged before {until}"
+        ));
+    }
+    if outcome.is_held {
+        say(hold::TEXT);
     }
     protection.advice().iter().for_each(|line| say(line));
     say("copy each data directory to its machine, then start the nodes:");

@@ -2,6 +2,7 @@
 
 use super::RaftNode;
 use crate::handshake::Target;
+use crate::log_reader::LogReader;
 use crate::membership::MembershipError;
 use crate::peer::NodeId;
 use crate::snapshot_receive::SnapshotProgress;
@@ -48,6 +49,11 @@ impl RaftNode {
     /// Returns the bytes of the log's entries after `index`.
     pub fn log_bytes_after(&self, index: u64) -> u64 {
         self.inner.network.holds.log().bytes_after(index)
+    }
+
+    /// Returns a reader of the committed log, unless too many are open.
+    pub fn open_log_reader(&self, id: u64) -> Option<LogReader> {
+        self.inner.network.holds.readers.open(id)
     }
 
     /// Returns the progress of the snapshot that this node receives now.

@@ -5,7 +5,7 @@ use crate::memory::{Memory, MemoryNode, name};
 use futures::future::join_all;
 use futures::{FutureExt, StreamExt};
 use std::time::Duration;
-use steadfast_raft::{Lane, MAX_PROPOSAL_BYTES, ProposeError, ReadError, Timing};
+use steadfast_raft::{LOG_READERS_MAX, Lane, MAX_PROPOSAL_BYTES, ProposeError, ReadError, Timing};
 use tokio::time::timeout;
 
 /// The limit of waiting proposals, and of waiting readers.
@@ -120,4 +120,37 @@ async fn the_log_is_not_held_for_a_peer_that_stays_away() {
         .await
         .unwrap()
         .unwrap();
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_log_is_held_for_an_absent_reader_until_a_limit() {
+    let memory = Memory::three(4, |options| {
+        options.timing = Timing::of_heartbeat(Duration::from_secs(2));
+        options.keep_entries = 10;
+    })
+    .await;
+    let leader = memory.leader(None).await;
+    let node = &leader.node;
+    let hold = |id, next| node.open_log_reader(id).unwrap().hold(next);
+    let purges = async |mark, within| timeout(within, node.snapshot_durable(mark)).await.is_ok();
+
+    hold(1, 2);
+    let first = write_and_mark(leader).await;
+    assert!(!purges(first, 14 * MINUTE).await);
+    assert!(purges(first, 2 * MINUTE).await, "the time has run out");
+
+    hold(1, first);
+    let second = write_and_mark(leader).await;
+    assert!(!purges(second, MINUTE / 10).await);
+    for id in 2..=LOG_READERS_MAX as u64 {
+        hold(id, second);
+    }
+    assert!(!purges(second, MINUTE / 10).await);
+    hold(99, second);
+    assert!(purges(second, MINUTE / 10).await, "the oldest hold ends");
+
+    let third = write_and_mark(leader).await;
+    assert!(!purges(third, MINUTE / 10).await);
+    node.limit_held_log(1_000);
+    assert!(purges(third, MINUTE / 10).await, "the log is too long");
 }

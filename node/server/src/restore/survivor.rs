@@ -4,17 +4,16 @@
 //! applies the whole log to that copy. The result becomes a backup, which is restored as any other.
 
 use super::{
-    Progress, RestoreError, RestoreOptions, Restored, State, check_engine_version, discard,
-    file_bytes, new_data_dirs, read_pinned, restore_with_keys,
+    Beginning, Outcome, Progress, RestoreError, RestoreOptions, Restored, State,
+    check_engine_version, discard, file_bytes, new_data_dirs, read_pinned, restore_with_log,
 };
 use crate::node::Environment;
-use crate::shard::{Seed, Shard, ShardParts};
+use crate::shard::Machine;
 use std::collections::BTreeSet;
 use std::error::Error;
 use std::fs::{self, File, TryLockError};
 use std::io;
 use std::path::{Path, PathBuf};
-use steadfast_engine::read::api_key::StoredApiKey;
 use steadfast_engine::read::namespace;
 use steadfast_raft::{StateMachine, entries_after, member_ids};
 use steadfast_storage::directory::{Directory, IDENTITY, LOCK};
@@ -55,15 +54,16 @@ pub fn restore_from_data_dir(
     options: RestoreOptions,
     fenced: &BTreeSet<u64>,
 ) -> Result<Restored, SurvivorError> {
-    restore_survivor_with_keys(environment, options, fenced).map(|(restored, _)| restored)
+    restore_survivor(environment, options, fenced, Beginning::AtOnce).map(|it| it.restored)
 }
 
-/// As [`restore_from_data_dir`], and also returns the API keys of the new cluster.
-pub fn restore_survivor_with_keys(
+/// As [`restore_from_data_dir`], and can hold the new cluster.
+pub fn restore_survivor(
     environment: &Environment,
     options: RestoreOptions,
     fenced: &BTreeSet<u64>,
-) -> Result<(Restored, Vec<StoredApiKey>), SurvivorError> {
+    beginning: Beginning,
+) -> Result<Outcome, SurvivorError> {
     let (disk, source) = (&*environment.disk, &options.backup);
     let _lock = lock(source)?;
     if lies_inside(&options.out, source).map_err(RestoreError::from)? {
@@ -74,7 +74,7 @@ pub fn restore_survivor_with_keys(
     if scratch.exists() {
         return Err(RestoreError::Exists(scratch).into());
     }
-    let restored = restore_through(&scratch, environment, options, fenced);
+    let restored = restore_through(&scratch, environment, options, fenced, beginning);
     discard(disk, &scratch);
     restored
 }
@@ -84,13 +84,8 @@ fn restore_through(
     environment: &Environment,
     mut options: RestoreOptions,
     fenced: &BTreeSet<u64>,
-) -> Result<(Restored, Vec<StoredApiKey>), SurvivorError> {
-    let Environment {
-        disk,
-        index,
-        entropy,
-        ..
-    } = environment;
+    beginning: Beginning,
+) -> Result<Outcome, SurvivorError> {
     let (copy, backup) = (scratch.join("copy"), scratch.join("backup"));
     let others = back_up(environment, &options, &copy, &backup).map_err(|error| {
         let dir = options.backup.clone();
@@ -102,9 +97,16 @@ fn restore_through(
         let ids: Vec<String> = others.iter().map(ToString::to_string).collect();
         return Err(SurvivorError::NotFenced(ids.join(",")));
     }
-    discard(&**disk, &copy);
-    options.backup = backup;
-    Ok(restore_with_keys(disk, index, &**entropy, options)?)
+    discard(&*environment.disk, &copy);
+    let dir = std::mem::replace(&mut options.backup, backup);
+    let outcome = restore_with_log(environment, options, &mut std::iter::empty(), beginning);
+    outcome.map_err(|error| match error.downcast::<RestoreError>() {
+        Ok(error) => SurvivorError::Restore(*error),
+        Err(error) => SurvivorError::Unusable {
+            dir,
+            why: error.to_string(),
+        },
+    })
 }
 
 /// Keeps a node from starting on the directory. Writes nothing, so the disk may be read-only.
@@ -180,16 +182,7 @@ fn back_up(
     if version != 0 {
         check_engine_version(version, options.engine_version)?;
     }
-    let (_shard, mut machine, _loops) = Shard::new(ShardParts {
-        node_id,
-        store: state.store.clone(),
-        clock: environment.clock.clone(),
-        entropy: environment.entropy.clone(),
-        seed: Seed::default(),
-        may_block: false,
-        sizes: environment.sizes,
-        engine_version: options.engine_version,
-    });
+    let mut machine = state.machine(environment, options.engine_version);
     replay(&log, &mut machine, &mut state)?;
     if namespace::meta(&state.view())?.cluster_id.is_empty() {
         return Err("its cluster has never begun".into());
@@ -206,11 +199,7 @@ fn back_up(
 
 /// Applies the rest of the log, and writes the result into the state files. Entries beyond the known
 /// commit count too: a follower learns of a commit only after the client may have got its answer.
-fn replay(
-    log: &Log,
-    machine: &mut impl StateMachine,
-    state: &mut State,
-) -> Result<(), Box<dyn Error>> {
+fn replay(log: &Log, machine: &mut Machine, state: &mut State) -> Result<(), Box<dyn Error>> {
     loop {
         let (applied, membership) = machine.applied();
         let entries = entries_after(log, applied)?;
@@ -221,11 +210,7 @@ fn replay(
             return Ok(());
         }
         for entry in entries {
-            machine.apply(vec![entry])?;
-            // The keeper has no thread here, so it works after each mark of the log.
-            if state.store.counters().frozen > 0 {
-                state.keeper.settle()?;
-            }
+            state.apply(machine, entry)?;
         }
     }
 }

@@ -70,6 +70,14 @@ pub(super) fn encode_mark() -> Result<Vec<u8>, EncodeError> {
     codec::encode(&LogItem::Mark, ITEM_BYTES)
 }
 
+/// Returns the stamp of an entry's first mutation, without decoding a mutation.
+pub(crate) fn first_stamp(bytes: &[u8]) -> Option<Timestamp> {
+    // The version, the variant, the count, the proposal and the stamp. A mark is shorter.
+    let head = bytes.get(..1 + 4 + 8 + 16 + 8)?;
+    let (_, _, _, now): (u32, u64, ProposalId, Timestamp) = codec::decode(head, ITEM_BYTES).ok()?;
+    Some(now)
+}
+
 pub fn decode(bytes: &[u8]) -> Result<LogItem, DecodeError> {
     codec::decode(bytes, ITEM_BYTES)
 }
@@ -119,10 +127,10 @@ mod tests {
                 )
                 .unwrap();
         }
-        assert_eq!(
-            decode(&writer.done().unwrap()).unwrap(),
-            LogItem::Batch(batch)
-        );
+        let entry = writer.done().unwrap();
+        assert_eq!(decode(&entry).unwrap(), LogItem::Batch(batch));
+        assert_eq!(first_stamp(&entry), Some(Timestamp(77)));
+        assert_eq!(first_stamp(&encode_mark().unwrap()), None);
         assert_eq!(decode(&encode_mark().unwrap()).unwrap(), LogItem::Mark);
         assert!(decode(b"").is_err());
     }

@@ -1,4 +1,5 @@
-# Three nodes and a proxy on one machine, with TLS and access control. See docs/operate/deploy.md.
+# Three nodes, a proxy and a continuous backup on one machine, with TLS and access control. See
+# docs/operate/deploy.md.
 name: steadfast
 
 x-container: &container
@@ -60,7 +61,17 @@ services:
     volumes: ["certs:/certs:ro"]
     ports: ["127.0.0.1:7233:7233"]
 
+  # It ends if no node answers yet, and is then started again.
+  follower:
+    <<: *service
+    command: >-
+      backup --follow --into /data/series --address node1:7233,node2:7233,node3:7233
+      --tls-ca-path /certs/ca.pem --api-key-file /certs/admin-key --metrics-address 0.0.0.0:8234
+    volumes: ["backups:/data", "certs:/certs:ro"]
+    ports: ["127.0.0.1:8234:8234"]
+
 volumes:
+  backups:
   certs:
   node1:
   node2:

@@ -92,6 +92,45 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "No node of {{ $labels.job }} has sent a backup for two days."
+      - alert: SteadfastPackBacklog
+        expr: max by (job) (steadfast_pack_backlog_age_seconds) > 900
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "Closed runs of {{ $labels.job }} wait for the object store. Workflows go on, but the disks fill."
+      - alert: SteadfastObjectLost
+        expr: increase(steadfast_object_losses_total[15m]) > 0
+        labels: { severity: critical }
+        annotations:
+          summary: "A read of {{ $labels.instance }} met a damaged or missing object. Its log names the object."
+
+  # Each job whose name begins with `follow-steadfast` is one `steadfast backup --follow`.
+  - name: steadfast-follower
+    rules:
+      - alert: SteadfastFollowerBehind
+        expr: steadfast_follow_age_seconds > 30
+        for: 2m
+        labels: { severity: warning }
+        annotations:
+          summary: "The continuous backup {{ $labels.job }} lacks the last {{ $value | humanizeDuration }}. Read its log."
+      - alert: SteadfastFollowerDown
+        expr: up{job=~"follow-steadfast.*"} == 0
+        for: 2m
+        labels: { severity: warning }
+        annotations:
+          summary: "The continuous backup {{ $labels.job }} does not run, or Prometheus cannot scrape it."
+      - alert: SteadfastFollowerLacksBackup
+        expr: steadfast_follow_restorable == 0
+        for: 1h
+        labels: { severity: warning }
+        annotations:
+          summary: "The newest log of {{ $labels.job }} cannot be restored, because no backup has finished."
+      # A restart clears the time of the last gap, so the rule looks back.
+      - alert: SteadfastFollowerGap
+        expr: time() - max by (job) (max_over_time(steadfast_follow_last_gap_timestamp_seconds[1d]) > 0) < 86400
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.job }} has a gap. `steadfast verify-backup` lists the times that can be restored."
 
   - name: steadfast-work
     rules:

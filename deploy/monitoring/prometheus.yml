@@ -20,3 +20,7 @@ scrape_configs:
       credentials_file: metrics-key
     static_configs:
       - targets: ["a:8233", "b:8233", "c:8233"]
+
+  # For `steadfast backup --follow`. The alerts take each job that begins with `follow-steadfast` as one.
+  # - job_name: follow-steadfast
+  #   static_configs: [{ targets: ["a:8234"] }]

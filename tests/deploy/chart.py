@@ -11,13 +11,30 @@ from pathlib import Path
 from typing import Any
 
 from container import PROGRAM, from_image
-from sandbox import DEPLOY, GRPC, HTTP, Machine, Sandbox, documented, get, manual, refusal, run, stop, wait_until
+from sandbox import (
+    DEPLOY,
+    FOLLOWER,
+    GRPC,
+    HTTP,
+    Machine,
+    Sandbox,
+    documented,
+    get,
+    manual,
+    refusal,
+    require_text,
+    run,
+    stop,
+    wait_until,
+)
 
 CHART = DEPLOY / "helm/steadfast"
 SERVICE = "steadfast.steadfast.svc.cluster.local"
 DOMAIN = "steadfast-nodes.steadfast.svc.cluster.local"
-EVERYTHING = "backup.enabled=true,serviceMonitor.enabled=true,tls.clientAuth=required,tls.clientSecret=client"
-PLAINTEXT = "backup.enabled=true,serviceMonitor.enabled=true,tls.enabled=false,accessControl.enabled=false"
+PARTS = "backup.enabled=true,follow.enabled=true,serviceMonitor.enabled=true"
+EVERYTHING = f"{PARTS},follow.encryptionSecret=backup-key,tls.clientAuth=required,tls.clientSecret=client"
+IN_STORE = f"{PARTS},follow.into=s3://b/p,follow.secret=s3,follow.caConfigMap=cas,follow.serviceAccountName=backup"
+PLAINTEXT = f"{PARTS},tls.enabled=false,accessControl.enabled=false"
 SHRUNK = "joinMember=1,founders=5,replicas=3,removedMembers={4,5},listenHost=[::]"
 REFUSED = {
     "founders=2,replicas=2": "founders must be",
@@ -27,6 +44,7 @@ REFUSED = {
     "tls.enabled=false": "needs tls.enabled",
     "tls.clientAuth=false": "in quotes",
     "tls.clientAuth=required,backup.enabled=true": "need tls.clientSecret",
+    "tls.clientAuth=required,follow.enabled=true": "need tls.clientSecret",
 }
 
 
@@ -47,7 +65,7 @@ def render(box: Sandbox, *options: str) -> dict[str, Any]:
 
 
 def check_templates(box: Sandbox) -> None:
-    for values in ["replicas=3", "founders=5,replicas=5", SHRUNK, EVERYTHING, PLAINTEXT]:
+    for values in ["replicas=3", "founders=5,replicas=5", SHRUNK, EVERYTHING, PLAINTEXT, IN_STORE]:
         helm(box, "lint", "--strict", CHART, "--set", values)
         objects = render(box, "--set", values)
         nodes = objects["StatefulSet/steadfast"]["spec"]
@@ -57,9 +75,20 @@ def check_templates(box: Sandbox) -> None:
         assert objects["Service/steadfast"]["spec"]["selector"] == labels
         assert [port["port"] for port in objects["Service/steadfast"]["spec"]["ports"]] == [7233, 8233]
         assert objects["PodDisruptionBudget/steadfast"]["spec"]["selector"]["matchLabels"] == labels
+    require_follower_in_store(render(box, "--set", IN_STORE))
     for values, reason in REFUSED.items():
         refused = refusal(partial(render, box, "--set", values))
         assert reason in refused, refused
+
+
+def require_follower_in_store(objects: dict[str, Any]) -> None:
+    assert "PersistentVolumeClaim/steadfast-follow" not in objects
+    pod = objects["Deployment/steadfast-follow"]["spec"]["template"]
+    (container,), monitor = pod["spec"]["containers"], objects["PodMonitor/steadfast-follow"]["spec"]
+    assert "--into=s3://b/p" in container["args"] and container["envFrom"] == [{"secretRef": {"name": "s3"}}]
+    assert [it["name"] for it in container["volumeMounts"]] == [it["name"] for it in pod["spec"]["volumes"]]
+    assert monitor["selector"]["matchLabels"] == pod["metadata"]["labels"]
+    assert container["ports"] == [{"name": monitor["podMetricsEndpoints"][0]["port"], "containerPort": FOLLOWER}]
 
 
 @dataclass
@@ -136,6 +165,12 @@ class Kubelet:
         run(machine.command([PROGRAM, *pod["containers"][0]["args"]]))
         self.box.require_backup(machine.path("/backups/steadfast"))
 
+    def follow(self, *options: str) -> None:
+        pod = self.objects["Deployment/steadfast-follow"]["spec"]["template"]["spec"]
+        machine = self.machine("follower", pod)
+        follower = self.box.start("follower", machine.command([PROGRAM, *pod["containers"][0]["args"]]), {})
+        self.box.require_follower(follower, "follower", machine.path("/backups/steadfast"), *options)
+
     def scrape(self, ordinal: int) -> None:
         """Reads the metrics with the settings of the ServiceMonitor."""
         (endpoint,) = self.objects["ServiceMonitor/steadfast"]["spec"]["endpoints"]
@@ -158,7 +193,10 @@ def host_of(ordinal: int) -> str:
 def check_pods(box: Sandbox) -> None:
     box.client(*documented(manual(), "steadfast certs --certs-dir certs --host 'nodes")[1:])
     certs = box.folder / "certs"
+    backup_key = box.folder / "backup-key"
+    backup_key.write_text(os.urandom(32).hex())
     secrets = {
+        "backup-key": {"key": backup_key},
         "steadfast-tls": {file.name: file for file in (certs / "nodes").iterdir()},
         "steadfast-admin": {"admin-key": certs / "admin-key"},
         "steadfast-metrics": {"key": box.folder / "metrics-key"},
@@ -171,6 +209,7 @@ def check_pods(box: Sandbox) -> None:
     admin = box.as_admin(SERVICE, certs)
     wait_until(lambda: require_text(admin("cluster", "config", "list"), "7654321"))
     kubelet.back_up()
+    kubelet.follow(f"--encryption-key-file={backup_key}")
     (box.folder / "metrics-key").write_text(admin(*documented(manual(), "steadfast key create")[1:]))
     kubelet.scrape(3)
 
@@ -193,12 +232,9 @@ def check_pods(box: Sandbox) -> None:
     wait_until(lambda: admin("cluster", "promote", "--member", "4"))
 
 
-def require_text(text: str, part: str) -> None:
-    assert part in text, text
-
-
 def check_plaintext_pod(box: Sandbox) -> None:
     kubelet = Kubelet(box, {}, render(box, "--set", f"{PLAINTEXT},founders=1,replicas=1"))
     kubelet.found_cluster()
     box.client("cluster", "health", "--address", f"{SERVICE}:{GRPC}")
     kubelet.back_up()
+    kubelet.follow()

@@ -53,15 +53,21 @@ def check_compose(box: Sandbox) -> None:
         box.name(name, name)
     # Stands for the proxy's published port.
     box.name("localhost", "proxy")
+    commands = {}
     for name, service in sorted(services.items(), key=lambda item: "depends_on" in item[1]):
         machine = from_image(box, name)
         for volume in service["volumes"]:
             mount_volume(box, machine, volume)
         command = machine.command([PROGRAM, *(word.replace("0.0.0.0", name) for word in service["command"])])
-        if "depends_on" in service:
+        if name == "follower":
+            commands[name] = command
+        elif "depends_on" in service:
             box.start(name, command, service.get("environment", {}) | machine.addresses())
         else:
             # Each `up` runs it again.
             run(command)
             run(command)
     box.require_secure_service("localhost", box.folder / "volumes/certs")
+    # Stands for the restarts until a node answers.
+    follower = box.start("follower", commands["follower"], {})
+    box.require_follower(follower, "follower", box.folder / "volumes/backups/series")

@@ -7,7 +7,7 @@ from pathlib import Path
 
 from sandbox import GRPC, Machine, Sandbox, documented, manual, on_test_ports, run, stop, wait_until
 
-UNITS = ["steadfast.service", "steadfast-backup.service", "steadfast-backup.timer"]
+UNITS = ["steadfast.service", "steadfast-backup.service", "steadfast-backup.timer", "steadfast-follow.service"]
 CONFIG = "/etc/steadfast/steadfast.toml"
 # The first id that systemd gives to a dynamic user.
 DYNAMIC_USER = 61184
@@ -111,6 +111,11 @@ def check_units(box: Sandbox) -> None:
     backup.write_text(backup.read_text().replace("127.0.0.1:7233", f"a:{GRPC}"))
     run(unit_command(machines[0], "steadfast-backup.service"))
     box.require_backup(machines[0].path("/var/lib/steadfast-backups"))
+
+    follow = machines[1].path("/etc/steadfast/follow.toml")
+    follow.write_text(follow.read_text().replace("127.0.0.1:7233", f"b:{GRPC}"))
+    follower = box.start("follower", unit_command(machines[1], "steadfast-follow.service"), {})
+    box.require_follower(follower, "b", machines[1].path("/var/lib/steadfast-follow"))
     stop(nodes[0])
 
 

@@ -11,7 +11,7 @@ from functools import partial
 from pathlib import Path
 from typing import Any
 
-from sandbox import DEPLOY, Machine, Sandbox, documented, get, manual, on_test_ports, refusal, run, wait_until
+from sandbox import DEPLOY, FOLLOWER, Machine, Sandbox, documented, get, manual, on_test_ports, refusal, run, wait_until
 
 FILES = DEPLOY / "monitoring"
 PROMETHEUS = "127.0.0.1:17290"
@@ -92,14 +92,23 @@ def start_node(box: Sandbox, machine: Machine) -> subprocess.Popen[bytes]:
     return box.start(machine.host, words, machine.addresses())
 
 
+def start_follower(box: Sandbox) -> subprocess.Popen[bytes]:
+    certs = box.folder / "certs"
+    words: list[str | Path] = [box.program, "backup", "--follow", "--into", box.folder / "series"]
+    words += ["--address", on_test_ports("a:7233"), "--metrics-address", f"a:{FOLLOWER}"]
+    return box.start("follower", [*words, "--tls-ca-path", certs / "ca.pem", "--api-key-file", certs / "admin-key"], {})
+
+
 def start_prometheus(box: Sandbox, key: str) -> None:
     """Uses copies of the files with shorter times."""
     folder = box.folder / "prometheus"
     folder.mkdir()
     (folder / "metrics-key").write_text(key)
     shutil.copy(box.folder / "certs/ca.pem", folder)
-    (folder / "prometheus.yml").write_text(on_test_ports((FILES / "prometheus.yml").read_text()).replace("15s", "1s"))
-    (folder / "alerts.yml").write_text(re.sub(r"for: \w+", "for: 1s", (FILES / "alerts.yml").read_text()))
+    config = re.sub(r"# (- job_name|  static_configs)", r"\1", (FILES / "prometheus.yml").read_text())
+    (folder / "prometheus.yml").write_text(on_test_ports(config).replace("15s", "1s"))
+    alerts = re.sub(r"for: \w+", "for: 1s", (FILES / "alerts.yml").read_text())
+    (folder / "alerts.yml").write_text(alerts.replace("follow_age_seconds > 30", "follow_age_seconds > 5"))
     options = [f"--config.file={folder}/prometheus.yml", f"--storage.tsdb.path={folder}/data"]
     box.start("prometheus", ["prometheus", *options, f"--web.listen-address={PROMETHEUS}"], {})
 
@@ -121,11 +130,12 @@ def check_scrapes(box: Sandbox) -> None:
     wait_until(lambda: admin("cluster", "health", "--strict"))
     # The dashboard shows the expiry of keys, and the manual's key has none.
     admin("key", "create", "--owner", "worker", "--role", "default:worker")
+    follower = start_follower(box)
     start_prometheus(box, admin(*documented(manual(), "steadfast key create")[1:]))
 
     # A rate needs a scrape before and after the work.
     work(admin)
-    wait_until(partial(require_values, ["sum(up) == 3", "workflow_success"]))
+    wait_until(partial(require_values, ["sum(up) == 4", "workflow_success", "steadfast_follow_restorable == 1"]))
     work(admin)
     admin("backup", "--into", box.folder / "backups")
     wait_until(require_dashboard)
@@ -140,7 +150,8 @@ def check_scrapes(box: Sandbox) -> None:
     one_lost = ["NodeDown on c", "VoterUnreachable"]
     wait_until(partial(require_alerts, *one_lost))
     nodes[1].kill()
-    majority_lost = ["NodeDown on b", "MajorityLost", "NoLeader", "NodeNotReady on a"]
+    majority_lost = ["NodeDown on b", "MajorityLost", "NoLeader", "NodeNotReady on a", "FollowerBehind on a"]
     wait_until(partial(require_alerts, *one_lost, *majority_lost))
     nodes[0].kill()
-    wait_until(partial(require_alerts, "NoMetrics", *(f"NodeDown on {host}" for host in "abc")))
+    follower.kill()
+    wait_until(partial(require_alerts, "NoMetrics", "FollowerDown on a", *(f"NodeDown on {host}" for host in "abc")))

@@ -19,6 +19,7 @@ from pathlib import Path
 REPOSITORY = Path(__file__).resolve().parents[2]
 DEPLOY = REPOSITORY / "deploy"
 GRPC, RAFT, HTTP = 17233, 17234, 17283
+FOLLOWER = 8234
 # Limits each command and each wait. A debug build on a busy machine needs a few seconds.
 PATIENCE_SECONDS = 40
 
@@ -63,6 +64,10 @@ def get(url: str, tls: ssl.SSLContext | None = None, key: str | None = None) -> 
             return str(answer.read().decode())
     except urllib.error.HTTPError as error:
         raise AssertionError(f"{url}: {error.code} {error.read().decode()}") from None
+
+
+def require_text(text: str, part: str) -> None:
+    assert part in text, text
 
 
 def on_test_ports(text: str) -> str:
@@ -167,6 +172,12 @@ class Sandbox:
     def require_backup(self, folder: Path) -> None:
         (backup,) = [path for path in folder.iterdir() if path.is_dir()]
         self.client("verify-backup", backup)
+
+    def require_follower(self, follower: subprocess.Popen[bytes], host: str, series: Path, *options: str) -> None:
+        """Requires a follower that makes its series restorable, and then stops in order."""
+        wait_until(lambda: require_text(get(f"http://{host}:{FOLLOWER}/metrics"), "steadfast_follow_restorable 1\n"))
+        stop(follower)
+        require_text(self.client("verify-backup", series, *options), "can be restored to each time")
 
     def print_logs(self) -> None:
         for log in sorted(self.folder.glob("*.log")):

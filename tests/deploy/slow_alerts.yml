@@ -30,3 +30,40 @@ tests:
       - expr: count(ALERTS{alertname=~".*Expires", alertstate="firing"})
         eval_time: 27h
         exp_samples: [{ labels: "{}", value: 2 }]
+
+  - interval: 1h
+    input_series:
+      - { series: 'steadfast_follow_age_seconds{job="idle"}', values: 0.5x30 }
+      - { series: 'steadfast_follow_restorable{job="idle"}', values: 0 1x29 }
+      - { series: 'steadfast_follow_last_gap_timestamp_seconds{job="idle"}', values: 0x30 }
+      # Its store was down for two hours, the backup after the gap took two more, and it restarted.
+      - { series: 'steadfast_follow_age_seconds{job="cut"}', values: 1 3600 7200 1x27 }
+      - { series: 'steadfast_follow_restorable{job="cut"}', values: 1 1 1 0 0 1x25 }
+      - { series: 'steadfast_follow_last_gap_timestamp_seconds{job="cut"}', values: 0 0 0 10800 10800 0x25 }
+    promql_expr_test:
+      - expr: &follower count by (alertname, job) (ALERTS{alertname=~"SteadfastFollower.*", alertstate="firing"})
+        eval_time: 2h
+        exp_samples: [{ labels: '{alertname="SteadfastFollowerBehind", job="cut"}', value: 1 }]
+      - expr: *follower
+        eval_time: 4h
+        exp_samples:
+          - { labels: '{alertname="SteadfastFollowerLacksBackup", job="cut"}', value: 1 }
+          - { labels: '{alertname="SteadfastFollowerGap", job="cut"}', value: 1 }
+      - expr: *follower
+        eval_time: 26h
+        exp_samples: [{ labels: '{alertname="SteadfastFollowerGap", job="cut"}', value: 1 }]
+      - { expr: *follower, eval_time: 28h, exp_samples: [] }
+
+  - interval: 10m
+    input_series:
+      - { series: 'steadfast_pack_backlog_age_seconds{job="slow"}', values: 0+600x12 0x6 }
+      - { series: 'steadfast_pack_backlog_age_seconds{job="well"}', values: 600x18 }
+      - { series: 'steadfast_object_losses_total{job="slow"}', values: 0x11 1x7 }
+      - { series: 'steadfast_object_losses_total{job="well"}', values: 0x18 }
+    promql_expr_test:
+      - expr: &store count by (alertname, job) (ALERTS{alertname=~".*(PackBacklog|ObjectLost)", alertstate="firing"})
+        eval_time: 2h
+        exp_samples:
+          - { labels: '{alertname="SteadfastPackBacklog", job="slow"}', value: 1 }
+          - { labels: '{alertname="SteadfastObjectLost", job="slow"}', value: 1 }
+      - { expr: *store, eval_time: 3h, exp_samples: [] }

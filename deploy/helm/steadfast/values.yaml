@@ -87,3 +87,29 @@ backup:
   storage:
     size: 100Gi
     className: ""
+
+# A continuous backup. It also takes the daily backups, so it replaces `backup`.
+follow:
+  enabled: false
+  # The URL of the series, such as s3://bucket/prod. Empty writes to a volume.
+  into: ""
+  # Its keys become variables, such as AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY and AWS_REGION.
+  secret: ""
+  # For a store that knows the pod by its service account.
+  serviceAccountName: ""
+  # Holds ca.crt: the CAs of a store with HTTPS. The image has none.
+  caConfigMap: ""
+  # Holds `key`, with which the series is encrypted.
+  encryptionSecret: ""
+  env: []
+  backupEvery: 24h
+  keepLast: 7
+  keepDaily: 0
+  keepWeekly: 4
+  resources:
+    requests:
+      cpu: 100m
+      memory: 256Mi
+  storage:
+    size: 100Gi
+    className: ""

@@ -29,6 +29,11 @@ app.kubernetes.io/instance: {{ .Release.Name | quote }}
 app.kubernetes.io/component: node
 {{- end }}
 
+{{- define "steadfast.followLabels" -}}
+{{ include "steadfast.labels" . }}
+app.kubernetes.io/component: follow
+{{- end }}
+
 {{/* The secret with the CA that clients trust, and its key there. */}}
 {{- define "steadfast.caSecret" -}}
 {{ .Values.tls.serverSecret | default .Values.tls.secret | quote }}

@@ -1,6 +1,5 @@
 {{- if .Values.backup.enabled }}
 {{- $name := printf "%s-backup" (include "steadfast.name" .) }}
-{{- $hasCertificate := and .Values.tls.enabled .Values.tls.clientSecret }}
 apiVersion: v1
 kind: PersistentVolumeClaim
 metadata:
@@ -36,49 +35,17 @@ spec:
               {{- include "steadfast.container" . | nindent 14 }}
               args:
                 - backup
-                - --address={{ include "steadfast.host" . }}:7233
                 - --into=/backups/steadfast
                 - --keep-last={{ int .Values.backup.keepLast }}
                 - --keep-daily={{ int .Values.backup.keepDaily }}
                 - --keep-weekly={{ int .Values.backup.keepWeekly }}
-                {{- if .Values.tls.enabled }}
-                - --tls-ca-path=/tls/ca.pem
-                {{- end }}
-                {{- if $hasCertificate }}
-                - --tls-cert-path=/client/tls.crt
-                - --tls-key-path=/client/tls.key
-                {{- end }}
-                {{- if .Values.accessControl.enabled }}
-                - --api-key-file=/admin/admin-key
-                {{- end }}
+                {{- include "steadfast.clientArgs" . | nindent 16 }}
               volumeMounts:
                 - { name: backups, mountPath: /backups }
-                {{- if .Values.tls.enabled }}
-                - { name: tls, mountPath: /tls, readOnly: true }
-                {{- end }}
-                {{- if $hasCertificate }}
-                - { name: client, mountPath: /client, readOnly: true }
-                {{- end }}
-                {{- if .Values.accessControl.enabled }}
-                - { name: admin, mountPath: /admin, readOnly: true }
-                {{- end }}
+                {{- include "steadfast.clientMounts" . | nindent 16 }}
           volumes:
             - name: backups
               persistentVolumeClaim:
                 claimName: {{ $name }}
-            {{- if .Values.tls.enabled }}
-            # The nodes' private keys stay out of this pod.
-            - name: tls
-              secret:
-                secretName: {{ include "steadfast.caSecret" . }}
-                items: [{ key: {{ include "steadfast.caKey" . }}, path: ca.pem }]
-            {{- end }}
-            {{- if $hasCertificate }}
-            - name: client
-              secret: { secretName: {{ quote .Values.tls.clientSecret }}, defaultMode: 0440 }
-            {{- end }}
-            {{- if .Values.accessControl.enabled }}
-            - name: admin
-              secret: { secretName: {{ quote .Values.accessControl.secret }}, defaultMode: 0440 }
-            {{- end }}
+            {{- include "steadfast.clientVolumes" . | nindent 12 }}
 {{- end }}

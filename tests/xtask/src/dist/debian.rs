@@ -8,10 +8,11 @@ use std::os::unix::fs::PermissionsExt;
 use std::path::Path;
 
 /// Files of `deploy/`, their paths in the package, and their modes.
-const FILES: [(&str, &str, u32); 8] = [
+const FILES: [(&str, &str, u32); 10] = [
     ("debian/conffiles", "DEBIAN/conffiles", 0o644),
     ("debian/postinst", "DEBIAN/postinst", 0o755),
     ("systemd/backup.toml", "etc/steadfast/backup.toml", 0o644),
+    ("systemd/follow.toml", "etc/steadfast/follow.toml", 0o644),
     (
         "systemd/steadfast.toml",
         "etc/steadfast/steadfast.toml",
@@ -30,6 +31,11 @@ const FILES: [(&str, &str, u32); 8] = [
     (
         "systemd/steadfast-backup.timer",
         "lib/systemd/system/steadfast-backup.timer",
+        0o644,
+    ),
+    (
+        "systemd/steadfast-follow.service",
+        "lib/systemd/system/steadfast-follow.service",
         0o644,
     ),
     (

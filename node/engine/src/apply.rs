@@ -86,6 +86,10 @@ pub(crate) fn run(
     };
     let reply = match apply_within_limits(set, &mutation) {
         Ok(reply) => Ok(reply),
+        Err(Stop::Faulted(Fault::Moved(run))) => {
+            set.rollback();
+            Err(Refusal::Moved(vec![run]))
+        }
         Err(Stop::Faulted(fault)) => return Err(fault),
         Err(Stop::RefusedWithChanges(refusal)) => Err(refusal),
         Err(Stop::Refused(refusal)) => {

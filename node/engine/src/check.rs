@@ -13,6 +13,7 @@ mod nexus;
 mod nexus_execution;
 mod notification;
 mod outbox;
+mod packs;
 mod pending;
 mod places;
 mod retention;
@@ -65,7 +66,9 @@ fn check_all(tables: &dyn Tables, mut report: Report) -> Result<Vec<String>, Fau
     })?;
     for run in &runs {
         run::check(tables, run, &mut report)?;
-        history::check(tables, run, &mut report)?;
+        if !run.is_moved() {
+            history::check(tables, run, &mut report)?;
+        }
     }
     for run in &activities {
         activity::check(tables, run, &mut report)?;
@@ -87,7 +90,10 @@ fn check_all(tables: &dyn Tables, mut report: Report) -> Result<Vec<String>, Fau
     deployment::check(tables, &mut report)?;
     search_index::check(tables, &mut report)?;
     notification::check(tables, &mut report)?;
-    let workflows = runs.iter().map(|run| &run.run);
+    packs::check(tables, &runs, &mut report)?;
+    // The pack of an overdue run ends its retention.
+    let workflows = runs.iter().filter(|run| !run.packing().is_overdue);
+    let workflows = workflows.map(|run| &run.run);
     let standalone = activities.iter().map(|run| &run.run);
     retention::check(tables, workflows.chain(standalone), &mut report)?;
     Ok(report.violations)

@@ -240,6 +240,7 @@ impl<'set, 'tables> Execution<'set, 'tables> {
         if self.closed_here {
             self.list_external_payloads();
             self.notify()?;
+            crate::packs::queue_closed(self.set, &mut self.run)?;
         }
         let has_other_status = self.is_open() && self.run.status != self.listed_status;
         if self.is_new

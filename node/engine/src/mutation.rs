@@ -35,6 +35,7 @@ mod load_config_file;
 mod new_run;
 pub(crate) mod operate_activities;
 mod operate_activities_once;
+mod packs;
 pub(crate) mod patch_schedule;
 pub(crate) mod pause_workflow_execution;
 pub(crate) mod purge_namespace;
@@ -43,6 +44,7 @@ pub(crate) mod raise_engine_version;
 pub(crate) mod record_activity_task_heartbeat;
 mod record_call_outcome;
 pub(crate) mod register_namespace;
+mod release_hold;
 pub(crate) mod release_run;
 pub(crate) mod remove_search_attributes;
 pub(crate) mod request_cancel_activity_execution;
@@ -417,6 +419,10 @@ pub enum Mutation {
         sequences: Vec<u64>,
         end: crate::notification::NotificationEnd,
     },
+    /// Ends the hold of a restored cluster. See [`crate::hold`].
+    ReleaseHold,
+    /// One step of the work on packs. See [`crate::packs`].
+    Packs(crate::packs::PackStep),
 }
 
 /// One step of a batch job.

@@ -190,6 +190,10 @@ pub enum Refusal {
         start_request_id: String,
         run_id: String,
     },
+    /// UNAVAILABLE: the shell must recall these runs and propose the mutation again. See
+    /// [`crate::packs`].
+    #[error("the history is in the object store and has not been fetched yet; try again")]
+    Moved(Vec<RunRef>),
 }
 
 /// An error that is no answer to a request: storage is broken, a record can't be used, or the
@@ -205,6 +209,9 @@ pub enum Fault {
     /// The mutation belongs to a newer engine version.
     #[error("mutation needs a newer engine: {0}")]
     UnknownMutation(String),
+    /// The read needs the frame of this run. Nothing is broken, and `apply` never returns this.
+    #[error("the history of workflow {} is in the object store", .0.id)]
+    Moved(RunRef),
 }
 
 /// The reason why a mutation stops early. With this type, `?` works for refusals and faults.

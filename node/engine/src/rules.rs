@@ -206,6 +206,8 @@ rules! {
     RetentionByStatus 4
         "The retention of a run can depend on its status and type. An older run does not become the current one when a newer one expires.";
     Notifications 4 "The end of a workflow can be posted to an address.";
+    RestoreHold 4 "A restored cluster can be held until the operator releases it.";
+    Packs 4 "Closed workflows can move to an object store, and stay in an archive there.";
 }
 
 impl Meta {

@@ -38,9 +38,11 @@ macro_rules! without_messages {
             | Mutation::AbandonStickyQueue(_)
             | Mutation::QuarantineRun { .. }
             | Mutation::ReleaseRun(_)
+            | Mutation::ReleaseHold
             | Mutation::RaiseEngineVersion(_)
             | Mutation::PurgeNamespace(_)
             | Mutation::EndNotifications { .. }
+            | Mutation::Packs(_)
             | Mutation::FailLostWorkflowTask { .. }
             | Mutation::AdvanceBatchOperation { .. }
             | Mutation::DeleteNamespace { .. }

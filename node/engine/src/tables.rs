@@ -17,6 +17,7 @@ mod due;
 mod execution_count;
 mod external;
 mod history;
+mod hold;
 mod import;
 mod key;
 pub mod large_part;
@@ -28,6 +29,7 @@ mod nexus_operation;
 mod nexus_run;
 mod notification;
 mod outbox;
+mod pack;
 mod payload_bytes;
 mod place;
 mod posting;
@@ -59,10 +61,11 @@ pub use due::{Due, DueKind};
 pub use execution_count::Shown;
 pub use external::{External, ExternalKind};
 pub use history::{BranchUse, BufferedEvent, HistoryBatch};
+pub use hold::Hold;
 pub use import::{Import, ImportWork, ImportedRun};
 pub use key::{Key, QUEUE_PREFIXES, grouping, run_prefix};
 pub use meta::{Config, Limits, Meta};
-pub use namespace::{EarlierRetention, Namespace, NamespaceFields};
+pub use namespace::{Archival, EarlierRetention, Namespace, NamespaceFields};
 pub use nexus_endpoint::{NexusEndpoint, NexusEndpointName};
 pub use nexus_operation::{NexusCall, NexusCallState, NexusCancel, NexusOperation};
 pub use nexus_run::{NexusOutcome, NexusRun};
@@ -71,6 +74,8 @@ pub use outbox::{
     ExternalTarget, Message, MessageBody, MessageRef, RequestCancelExternal, SignalExternal,
     StartChild,
 };
+pub(crate) use pack::Stage;
+pub use pack::{FrameSet, NamespacePacks, Pack, PackFile, PackHold, PackObject, Packing, QueuedRun};
 pub use place::{CountedAttempt, Place, PlaceCounts};
 pub use posting::Tag;
 pub use queue::{QueueTask, QueueTaskFields};
@@ -114,6 +119,7 @@ pub mod keys {
         branch_use_key, branch_use_prefix, buffered_key, buffered_prefix, history_key,
         history_prefix,
     };
+    pub use super::hold::hold_key;
     pub use super::import::{import_key, import_part_key, import_parts_prefix, imported_run_key};
     pub use super::key::{
         execution_prefix, executions_prefix, indexes_prefix, is_run_key, key_after, prefix_end,
@@ -131,6 +137,10 @@ pub mod keys {
         notifications_prefix,
     };
     pub use super::outbox::{message_key, message_of_key, message_ref, outbox_prefix};
+    pub(crate) use super::pack::{
+        namespace_packs_key, pack_holds_key, pack_key, pack_object_key, pack_queues_prefix,
+        packs_prefix, retired_object_key,
+    };
     pub use super::place::{
         all_waiting_runs_prefix, attempt_key, lane_key, lane_of_waiting_run, place_holders_key,
         place_total_key, waiting_run_key, waiting_runs_prefix,
@@ -305,6 +315,20 @@ pub enum Record {
     Notification(Box<Notification>),
     /// The number of a rule's waiting notifications.
     NotificationBacklog(NotificationBacklog),
+    /// The cluster was restored, and waits for its release.
+    Hold(Hold),
+    /// The progress of a namespace's packs.
+    NamespacePacks(Box<NamespacePacks>),
+    /// A pack in the object store, by its number.
+    Pack(Box<Pack>),
+    /// A run that waits for its pack, or for the end of its local retention.
+    QueuedRun(QueuedRun),
+    /// The number of a pack that waits for a rewrite, or for the end of the archive's retention.
+    QueuedPack(u64),
+    /// An object in the store, by its name and by the time of its retirement.
+    PackObject(Box<PackObject>),
+    /// The holds that keep retired objects for backups.
+    PackHolds(Vec<PackHold>),
 }
 
 impl Record {
@@ -350,7 +374,14 @@ impl Record {
             | Self::WaitingRun(_)
             | Self::CountedAttempt(_)
             | Self::Notification(_)
+            | Self::Hold(_)
             | Self::NotificationBacklog(_)
+            | Self::NamespacePacks(_)
+            | Self::Pack(_)
+            | Self::QueuedRun(_)
+            | Self::QueuedPack(_)
+            | Self::PackObject(_)
+            | Self::PackHolds(_)
             | Self::Schedule(_)
             | Self::ScheduleProgress(_)
             | Self::BatchJob(_)

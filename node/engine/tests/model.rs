@@ -24,6 +24,7 @@ mod mutations;
 mod nexus;
 mod nexus_executions;
 mod owed;
+mod packs;
 mod places;
 mod schedules;
 mod settings;

@@ -12,6 +12,7 @@ mod external;
 mod namespace;
 mod nexus;
 mod nexus_execution;
+mod packs;
 mod places;
 mod schedule;
 mod show;
@@ -21,6 +22,7 @@ mod update;
 mod workflow;
 mod workflow_task;
 
+use crate::workflows::object_store::Store;
 use crate::workflows::world::World;
 use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet};
@@ -37,6 +39,7 @@ use steadfast_proto::temporal::common::v1::{Payload, Payloads};
 /// A running script.
 pub(crate) struct Script {
     pub(crate) world: World,
+    store: Store,
     /// Tokens of claimed tasks, by workflow id, activity id, or the name from `as=`.
     tokens: BTreeMap<String, TaskToken>,
     /// Waiting polls. Each mutation gets them until a task is assigned to them.
@@ -58,6 +61,7 @@ pub(crate) fn run(name: &str, text: &str) -> (String, BTreeSet<(Transition, &'st
     let started_at = world.now;
     let mut script = Script {
         world,
+        store: Store::default(),
         tokens: BTreeMap::new(),
         waiting: Vec::new(),
         callback_tokens: BTreeMap::new(),

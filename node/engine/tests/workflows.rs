@@ -1,6 +1,7 @@
 //! Tests of workflows that call `apply` on records in memory.
 
 mod api_keys;
+mod archival;
 mod callbacks;
 mod chains;
 mod children;
@@ -13,6 +14,7 @@ pub(crate) mod export;
 mod external_payloads;
 mod fairness;
 mod heavy;
+mod hold;
 mod imported_schedules;
 mod imports;
 mod large_parts;
@@ -21,6 +23,8 @@ mod long_history;
 pub(crate) mod memory;
 mod newest_api;
 mod nexus;
+pub(crate) mod object_store;
+mod packs;
 mod places;
 mod quarantine;
 mod record_cost;

@@ -23,15 +23,16 @@ pub(crate) fn operate(
     set: &mut WriteSet<'_>,
     job: &BatchJob,
     target: &BatchTarget,
-) -> Result<bool, Fault> {
+) -> Result<bool, Stop> {
     let applied = match mutation(set, job, target) {
         Ok(_) if planted(Bug::BatchOperationDropped) => Ok(Reply::Done),
         Ok(mutation) => mutation.apply(set),
         Err(stop) => Err(stop),
     };
     match applied {
-        Ok(_) => cancel_chain(set, job, target).map(|()| true),
-        Err(Stop::Faulted(fault)) => Err(fault),
+        Ok(_) => Ok(cancel_chain(set, job, target).map(|()| true)?),
+        // The leader recalls moved runs, and proposes the same step again.
+        Err(stop @ (Stop::Faulted(_) | Stop::Refused(Refusal::Moved(_)))) => Err(stop),
         Err(Stop::RefusedWithChanges(_)) => Ok(false),
         Err(Stop::Refused(refusal)) => {
             set.rollback();

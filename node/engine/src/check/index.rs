@@ -163,6 +163,7 @@ fn is_due_item_current(
         | DueKind::Import(_)
         | DueKind::Admit { .. }
         | DueKind::CheckAttempt(_)
+        | DueKind::ResumeRetention { .. }
         | DueKind::RouteTasks(_)
         | DueKind::Drainage(_)
         | DueKind::RepairAll { .. } => false,

@@ -49,9 +49,10 @@ pub(super) fn check(tables: &dyn Tables, run: &Run, report: &mut Report) -> Resu
     {
         *paused.entry(name).or_default() += 1;
     }
-    // Older rules keep no count.
+    // Older rules keep no count, and a move drops the activities.
     let counted = &run.added.paused_types;
-    report.require(counted.is_empty() || *counted == paused, || {
+    let is_comparable = !counted.is_empty() && !run.packing().lacks_details;
+    report.require(!is_comparable || *counted == paused, || {
         format!(
             "{}: {counted:?} are counted as paused, not {paused:?}",
             name()

@@ -169,6 +169,7 @@ pub(super) fn record(
     });
     if let Some(at) = deletion_at {
         set.add_due(at, run.clone(), DueKind::Retention);
+        crate::packs::queue_imported(set, run)?;
     }
     let imported = ImportedRun {
         number: run.number,

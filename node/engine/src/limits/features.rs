@@ -1,7 +1,8 @@
-//! The keys of the features that Temporal lacks. Their values are objects; see [`super::object`].
+//! The keys of the features that Temporal lacks. Most values are objects; see [`super::object`].
 
 use super::object::Object;
 use crate::notification::NotificationRules;
+use crate::packs::{Configured, PackKey};
 use crate::places::{ActivityLimits, WorkflowLimits};
 use crate::retention::RetentionRules;
 use crate::rules::Rule;
@@ -16,6 +17,7 @@ pub(crate) struct Features {
     pub(crate) activity_limits: Arc<ActivityLimits>,
     pub(crate) retention: Arc<RetentionRules>,
     pub(crate) notifications: Arc<NotificationRules>,
+    pub(crate) packs: Configured,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -24,6 +26,7 @@ pub(super) enum FeatureKey {
     ActivityLimits,
     Retention,
     Notifications,
+    Packs(PackKey),
 }
 
 impl FeatureKey {
@@ -33,16 +36,20 @@ impl FeatureKey {
             Self::ActivityLimits => Rule::ActivityLimits,
             Self::Retention => Rule::RetentionByStatus,
             Self::Notifications => Rule::Notifications,
+            Self::Packs(_) => Rule::Packs,
         }
     }
 
     pub(super) fn set(self, to: &mut Features, value: &Value) -> Result<(), String> {
-        let object = Object::new(value)?;
+        let object = || Object::new(value);
         match self {
-            Self::WorkflowLimits => to.workflow_limits = WorkflowLimits::parse(object)?.into(),
-            Self::ActivityLimits => to.activity_limits = ActivityLimits::parse(object)?.into(),
-            Self::Retention => to.retention = RetentionRules::parse(object)?.into(),
-            Self::Notifications => to.notifications = NotificationRules::parse(object)?.into(),
+            Self::WorkflowLimits => to.workflow_limits = WorkflowLimits::parse(object()?)?.into(),
+            Self::ActivityLimits => to.activity_limits = ActivityLimits::parse(object()?)?.into(),
+            Self::Retention => to.retention = RetentionRules::parse(object()?)?.into(),
+            Self::Notifications => to.notifications = NotificationRules::parse(object()?)?.into(),
+            Self::Packs(key) => to.packs.set(key, value).map_err(|expected| {
+                format!("expected {expected}, got {}", super::value::shown(value))
+            })?,
         }
         Ok(())
     }

@@ -9,6 +9,7 @@ use super::older::{check_new_value, set_limit};
 use super::resolved::NamespaceLimits;
 use super::value::{self, Expected};
 use crate::budget::BUDGET_KEY;
+use crate::packs::PackKey;
 use crate::read::visibility::SORT_ROWS_KEY;
 use serde_json::Value;
 
@@ -168,6 +169,9 @@ keys! {
     Namespace Feature "steadfast.queueConcurrency" => FeatureKey::ActivityLimits;
     Namespace Feature "steadfast.retention" => FeatureKey::Retention;
     Namespace Feature "steadfast.notifications" => FeatureKey::Notifications;
+    Namespace Feature "steadfast.historyLocalRetention" => FeatureKey::Packs(PackKey::LocalRetention);
+    Namespace Feature "steadfast.archiveRetention" => FeatureKey::Packs(PackKey::ArchiveRetention);
+    Namespace Feature "steadfast.packInterval" => FeatureKey::Packs(PackKey::Interval);
 }
 
 impl UsedKey {

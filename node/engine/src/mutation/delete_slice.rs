@@ -1,10 +1,11 @@
 //! Deletes the next slice of a run's records.
 
-use super::delete_workflow_execution::{delete_first_slice, delete_slice};
+use super::delete_workflow_execution::{begin_removal, delete_slice};
 use super::handler::{Handler, Source};
 use crate::activity_execution::ActivityExecution;
 use crate::effect::Effect;
 use crate::id::{ExecutionKind, RunRef};
+use crate::packs::{self, Removal};
 use crate::reply::{Fault, Reply, Stop};
 use crate::tables::{Run, Tables, WriteSet};
 use crate::time::Timestamp;
@@ -30,7 +31,8 @@ impl Handler for DeleteSlice<'_> {
         }
         let more = match set.run(run)? {
             Some(existing) if !is_expired(set, &existing)? => false,
-            Some(_) => delete_first_slice(set, run)?,
+            Some(_) if packs::delays_expiry(set, run)? => false,
+            Some(_) => begin_removal(set, run, Removal::Expiry)?,
             None => delete_slice(set, run)?,
         };
         if more {

@@ -8,6 +8,7 @@ use crate::effect::Effect;
 use crate::execution::Execution;
 use crate::id::RunRef;
 use crate::mutation::ExecutionTarget;
+use crate::packs::{self, Removal};
 use crate::pending;
 use crate::quarantine;
 use crate::reply::{Fault, Reply, Stop};
@@ -46,10 +47,19 @@ impl Handler for DeleteWorkflowExecution<'_> {
 /// Deletes the first slice and adds a due item that triggers the next ones. Returns whether records
 /// are left.
 pub(crate) fn delete_first_slice(set: &mut WriteSet<'_>, run: &RunRef) -> Result<bool, Fault> {
+    begin_removal(set, run, Removal::Deletion)
+}
+
+/// As [`delete_first_slice`], for either reason.
+pub(super) fn begin_removal(
+    set: &mut WriteSet<'_>,
+    run: &RunRef,
+    removal: Removal,
+) -> Result<bool, Fault> {
     if let Some(close) = set.run(run)?.and_then(|existing| existing.close) {
         retention::withdraw(set, run, close.at)?;
     }
-    let more = delete_run(set, run)?;
+    let more = delete_run(set, run, removal)?;
     if more {
         set.add_due(set.now, run.clone(), DueKind::Retention);
     }
@@ -69,17 +79,19 @@ pub(super) fn fire_retention(set: &mut WriteSet<'_>, run: &RunRef) -> Result<boo
         {
             delete_first_slice(set, run)
         }
-        Some(_) => delete_run(set, run),
+        Some(_) => delete_run(set, run, Removal::Expiry),
         None => delete_slice(set, run),
     }
 }
 
 /// Deletes a run's record, its visibility row and the first slice of its other records.
-fn delete_run(set: &mut WriteSet<'_>, run: &RunRef) -> Result<bool, Fault> {
+fn delete_run(set: &mut WriteSet<'_>, run: &RunRef, removal: Removal) -> Result<bool, Fault> {
     if let Some(record) = set.run(run)? {
         if waits_for_children(&record) {
+            packs::note_removal(set, record, removal);
             return Ok(true);
         }
+        packs::forget(set, &record, removal)?;
         quarantine::end_by_deletion(set, run, &record.quarantined);
         delete_visibility_row(set, &record)?;
         crate::import::place::forget(set, run, &record.run_id)?;

@@ -9,6 +9,8 @@ mod parent;
 mod parent_closed;
 mod start_child;
 
+pub(super) use find_child::moved_children;
+
 use super::handler::{Handler, Source};
 use super::target;
 use crate::execution::Execution;

@@ -42,13 +42,8 @@ impl FireDue<'_> {
         if at > set.now {
             return Err(Refusal::FailedPrecondition("it is not due yet".to_owned()).into());
         }
-        // The release of a quarantined execution derives its other items again.
-        if matches!(
-            due.kind,
-            DueKind::Retention
-                | DueKind::ScheduledWorkflowClosed { .. }
-                | DueKind::CallRetry { .. }
-        ) && set.follows(Rule::QuarantineRelease)
+        if is_held_by_quarantine(&due.kind)
+            && set.follows(Rule::QuarantineRelease)
             && quarantine::contains(set, &due.run)?
         {
             quarantine::hold(set, &due.run.clone(), key.clone(), Record::Due(due));
@@ -73,6 +68,8 @@ impl FireDue<'_> {
             places::admit_range(set, from, end)?;
         } else if let DueKind::CheckAttempt(attempt) = &due.kind {
             places::attempts::check(set, attempt)?;
+        } else if let DueKind::ResumeRetention { from } = &due.kind {
+            crate::packs::continue_retention(set, due.run.namespace, from)?;
         } else if let DueKind::RouteTasks(tasks) = due.kind {
             routing::backlog::route(set, tasks)?;
         } else if let DueKind::Repair { from } = due.kind {
@@ -151,14 +148,26 @@ impl Handler for FireDue<'_> {
             | DueKind::Repair { .. }
             | DueKind::Import(_)
             | DueKind::Admit { .. }
+            | DueKind::ResumeRetention { .. }
             | DueKind::CheckAttempt(_)
             | DueKind::RepairAll { .. } => Ok(Vec::new()),
         }
     }
 }
 
+/// The release of a quarantined execution derives its other items again.
+fn is_held_by_quarantine(kind: &DueKind) -> bool {
+    matches!(
+        kind,
+        DueKind::Retention | DueKind::ScheduledWorkflowClosed { .. } | DueKind::CallRetry { .. }
+    )
+}
+
 /// Deletes an execution whose retention has passed. Returns whether records are left.
 fn fire_retention(set: &mut WriteSet<'_>, run: &RunRef) -> Result<bool, Fault> {
+    if crate::packs::delays_expiry(set, run)? {
+        return Ok(false);
+    }
     crate::retention::expire(set, run)?;
     match run.kind {
         ExecutionKind::Workflow => super::delete_workflow_execution::fire_retention(set, run),
@@ -229,6 +238,7 @@ fn fire(mut execution: Execution<'_, '_>, key: &Key, due: Due) -> Result<(), Fau
         | DueKind::NexusTimeout { .. }
         | DueKind::Import(_)
         | DueKind::Admit { .. }
+        | DueKind::ResumeRetention { .. }
         | DueKind::CheckAttempt(_)
         | DueKind::RepairAll { .. } => Ok(()),
     }

@@ -193,4 +193,6 @@ handlers! {
     unpause_workflow_execution::UnpauseWorkflowExecution { target, event }
     import::Import(request)
     end_notifications::EndNotifications { rule, sequences, end }
+    release_hold::ReleaseHold {}
+    packs::Packs(step)
 }

@@ -1,10 +1,12 @@
 //! ResetWorkflowExecution: starts a new run from a point of a run's history, and ends the open run.
 
+use super::deliver_message::moved_children;
 use super::handler::{Handler, Source};
 use super::target;
 use super::update_workflow_execution_options::update as update_options;
 use crate::execution::{Execution, Fork, ReapplyFilter, namespace_of};
 use crate::id::{ExecutionKind, QueueKey};
+use crate::packs;
 use crate::read;
 use crate::reply::{Fault, Refusal, Reply, Stop};
 use crate::rules::Rule;
@@ -61,6 +63,9 @@ impl Handler for ResetWorkflowExecution<'_> {
             return Err(Refusal::InvalidArgument(text.to_owned()).into());
         }
         let updates = post_operations(set, &request.post_reset_operations)?;
+        if !reapply_filter(request).excludes_all() && packs::state(set, number)?.is_some() {
+            packs::require_local_chain(set, base.clone())?;
+        }
         let (parent, schedule) = (base.parent.clone(), base.added.schedule.clone());
         let first_run_id = base.first_execution_run_id.clone();
         let (base, current) = (base.run.clone(), current.run.clone());
@@ -103,6 +108,7 @@ impl Handler for ResetWorkflowExecution<'_> {
         let new_run = execution.run.run.clone();
         let set = execution.finish_into_set()?;
         note_reset(set, base, &run_id);
+        packs::require_local(moved_children(set, &new_run)?)?;
         if leaves_callbacks && let Some(ended) = Execution::load(set, &current)? {
             ended.schedule_callbacks_left_by_reset(&new_run)?;
         }

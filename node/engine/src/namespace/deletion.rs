@@ -67,6 +67,8 @@ pub(crate) fn fire(
         || import::hold::has_held(set, number)?
     {
         Some(set.now.after(PAUSE))
+    } else if crate::packs::drop_namespace(set, number)? {
+        Some(set.now)
     } else if set.now < delete_after {
         Some(delete_after)
     } else {

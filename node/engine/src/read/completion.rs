@@ -77,6 +77,10 @@ fn run_has_end(
     end: End<'_>,
     since: Timestamp,
 ) -> Result<bool, Fault> {
+    // Such a run has no recent event, and its history may have moved.
+    if run.close.as_ref().is_some_and(|close| close.at < since) {
+        return Ok(false);
+    }
     let is_recent =
         |event: &HistoryEvent| event.event_time.as_ref().map(Timestamp::from_proto) >= Some(since);
     let is_end = |event: &HistoryEvent| is_recent(event) && ended_by(event) == Some(end);

@@ -48,6 +48,9 @@ pub fn workflow_execution(
     run: &Run,
     parent_namespace_id: String,
 ) -> Result<wire::DescribeWorkflowExecutionResponse, Fault> {
+    if run.packing().lacks_details {
+        return Err(Fault::Moved(run.run.clone()));
+    }
     let pending_activities = pending_activities(tables, run)?;
     let pending_children = pending_children(tables, run)?;
     let callbacks = match run.added.callbacks {

@@ -48,6 +48,7 @@ pub fn forward(
     until: i64,
     batches_max: usize,
 ) -> Result<HistoryPage, Fault> {
+    run.require_history()?;
     let mut page = PageBuilder::default();
     let mut next = from.max(1);
     let mut room = batches_max;
@@ -78,6 +79,7 @@ pub fn backward(
     from: i64,
     batches_max: usize,
 ) -> Result<HistoryPage, Fault> {
+    run.require_history()?;
     let mut page = PageBuilder::default();
     let mut next = from;
     for _ in 0..batches_max {
@@ -104,6 +106,7 @@ pub fn backward(
 
 /// One event, encoded as a `History`.
 pub fn event(tables: &dyn Tables, run: &Run, event_id: i64) -> Result<Bytes, Fault> {
+    run.require_history()?;
     match part_containing(tables, run, event_id)? {
         Some(part) => slice_events(&part.events, event_id - part.first_event_id, 1),
         None => Err(Fault::Decode(format!(
@@ -193,6 +196,7 @@ impl PageBuilder {
 /// poll could have claimed the task later. It does not count if the call that scheduled the task
 /// also returned it.
 pub fn begins_transaction(tables: &dyn Tables, run: &Run, event_id: i64) -> Result<bool, Fault> {
+    run.require_history()?;
     let Some(part) = part_containing(tables, run, event_id)? else {
         return Ok(false);
     };

@@ -22,7 +22,11 @@ const SKIPPED_RUNS_MAX: usize = 1_000;
 pub struct StoredRun(Arc<Record>);
 
 impl StoredRun {
-    fn new(record: Arc<Record>) -> Result<Self, Fault> {
+    pub(crate) fn record(&self) -> Arc<Record> {
+        Arc::clone(&self.0)
+    }
+
+    pub(crate) fn new(record: Arc<Record>) -> Result<Self, Fault> {
         match &*record {
             Record::Run(_) => Ok(Self(record)),
             other => Err(Fault::Decode(format!("a run's key holds {other:?}"))),

@@ -76,6 +76,10 @@ impl OpenSchedule<'_, '_> {
             return Ok((Status::Running, None));
         };
         let status = Status::try_from(run.status).unwrap_or(Status::Terminated);
+        // A run does not move while its schedule waits for its end.
+        if run.is_moved() {
+            return Ok((status, None));
+        }
         let history = history::event(&*self.set, &run, close.event_id)?;
         let event = history::decode_events(history)?.into_iter().next();
         Ok((status, event.and_then(|event| event.attributes)))

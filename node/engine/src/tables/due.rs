@@ -111,6 +111,11 @@ pub enum DueKind {
     },
     /// The counted attempt under this key may lose its place. The item belongs to no run.
     CheckAttempt(Key),
+    /// Archival has ended, so the runs from this key of the queue of packs on can expire. The item
+    /// belongs to no run.
+    ResumeRetention {
+        from: Key,
+    },
 }
 
 impl DueKind {
@@ -198,6 +203,7 @@ pub fn due_key(at: Timestamp, run: &RunRef, kind: &DueKind) -> Key {
         DueKind::RouteActivities { from } => writer.byte(26).raw(from),
         DueKind::Admit { from, end } => writer.byte(60).raw(from).raw(end),
         DueKind::CheckAttempt(key) => writer.byte(61).raw(key),
+        DueKind::ResumeRetention { from } => writer.byte(70).raw(from),
         DueKind::Import(ImportWork::Release) => writer.byte(50),
         DueKind::Import(ImportWork::Schedule) => writer.byte(51),
         DueKind::Import(ImportWork::DropParts { upload }) => writer.byte(52).u64(*upload),

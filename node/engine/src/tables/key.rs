@@ -62,6 +62,10 @@ pub(crate) mod index_family {
     pub(crate) const COUNTED_ATTEMPT: u8 = 27;
     pub(crate) const NOTIFICATION: u8 = 30;
     pub(crate) const NOTIFICATION_BACKLOG: u8 = 31;
+    pub(crate) const PACK: u8 = 40;
+    pub(crate) const PACK_QUEUE: u8 = 41;
+    pub(crate) const PACK_OBJECT: u8 = 42;
+    pub(crate) const RETIRED_OBJECT: u8 = 43;
 }
 
 #[derive(Debug)]
@@ -202,6 +206,7 @@ pub const QUEUE_PREFIXES: &[&[u8]] = &[
     &[INDEXES, index_family::QUEUE],
     &[INDEXES, index_family::OUTBOX],
     &[INDEXES, index_family::WAITING_RUN],
+    &[INDEXES, index_family::PACK_QUEUE],
 ];
 
 /// Returns the length of the [`execution_prefix`] with which a key begins. The filters of the state

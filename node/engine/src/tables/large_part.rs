@@ -119,7 +119,7 @@ pub const MEMO: Part<Run, Memo> = Part {
 };
 pub const USER_METADATA: Part<Run, UserMetadata> = optional!(2, user_metadata, Proto);
 pub const LAST_RESULT: Part<Run, Payloads> = optional!(3, last_completion_result, Proto);
-const LAST_FAILURE: Part<Run, Failure> = optional!(4, continued_failure, Proto);
+pub(crate) const LAST_FAILURE: Part<Run, Failure> = optional!(4, continued_failure, Proto);
 pub const HEARTBEAT_DETAILS: Part<Activity, Payloads> = optional!(5, heartbeat_details, Proto);
 pub const INPUT: Part<Activity, Payloads> = optional!(6, scheduled.input, From::from);
 pub const HEADER: Part<Activity, Header> = optional!(7, scheduled.header, From::from);
@@ -128,6 +128,11 @@ impl<H: Holder, V: Message + Default> Part<H, V> {
     fn bytes_apart(&self, holder: &H) -> Option<u64> {
         let bytes = holder.apart().get(&self.number).copied();
         bytes.filter(|bytes| *bytes != REPLACED)
+    }
+
+    /// Returns the key that the part has if it is large.
+    pub(crate) fn key(&self, run: &RunRef, holder: &H) -> Key {
+        part_key::<H>(&holder.key(run), self.number)
     }
 
     /// Returns the size of the value, and reads nothing.
@@ -141,8 +146,7 @@ impl<H: Holder, V: Message + Default> Part<H, V> {
         if self.bytes_apart(holder).is_none() {
             return Ok((self.inline)(holder));
         }
-        let key = part_key::<H>(&holder.key(run), self.number);
-        match tables.get(&key)?.as_deref() {
+        match tables.get(&self.key(run, holder))?.as_deref() {
             Some(Record::LargePart(encoded)) => V::decode(encoded.clone())
                 .map(Some)
                 .map_err(|error| Fault::Decode(error.to_string())),

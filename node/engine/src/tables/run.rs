@@ -204,6 +204,9 @@ pub struct RunFields {
     /// A newer run of the id has expired, so only its run id finds this run.
     #[prost(bool, tag = "76")]
     pub is_replaced: bool,
+    /// Set once a closed run waits for a pack, or has one.
+    #[prost(message, optional, boxed, tag = "80")]
+    pub packing: Option<Box<super::Packing>>,
 }
 
 /// Answer to the last accepted completion of a workflow task.

@@ -5,6 +5,7 @@ use crate::model::walk::Walk;
 use std::collections::BTreeSet;
 use steadfast_engine::check::check_state;
 use steadfast_engine::id::RunRef;
+use steadfast_engine::read;
 use steadfast_engine::tables::{Key, MessageBody, Record, keys, run_prefix};
 
 const FAMILIES: [&str; 9] = [
@@ -67,7 +68,10 @@ fn family_of_open_run(memory: &Memory, key: &Key, record: &Record) -> Option<&'s
         Record::Activity(_) => of_open.then_some("Activity"),
         Record::ActivityById(_) => of_open.then_some("ActivityById"),
         Record::Due(due) => is_open(&due.run).then_some("Due"),
-        Record::HistoryBatch(_) => owner.map(|_| "HistoryBatch"),
+        Record::HistoryBatch(_) => {
+            let is_local = |run: &&RunRef| !read::run(memory, run).unwrap().unwrap().is_moved();
+            owner.filter(is_local).map(|_| "HistoryBatch")
+        }
         Record::LargePart(_) => owner.map(|_| "LargePart"),
         Record::QueueTask(task) => is_open(&task.run).then_some("QueueTask"),
         Record::Run(_) => Some("Run"),

@@ -96,6 +96,7 @@ impl Walk {
                 DueKind::NamespaceDeletion { .. } | DueKind::Import(_) => true,
                 DueKind::Retention
                 | DueKind::Repair { .. }
+                | DueKind::ResumeRetention { .. }
                 | DueKind::RouteTasks(_)
                 | DueKind::RouteActivities { .. }
                 | DueKind::ScheduledWorkflowClosed { .. } => at <= self.now,
@@ -131,6 +132,7 @@ impl Walk {
         while let Some(deletion) = self.next_deletion() {
             self.settle(deletion);
         }
+        self.finish_packs();
     }
 
     pub(super) fn delete_namespaces(&mut self) {
@@ -148,6 +150,8 @@ impl Walk {
                 self.settle(Mutation::DeleteNamespace { number, delay });
             }
         }
+        self.finish_packs();
+        assert_eq!(self.packer.store.runs().next(), None);
     }
 
     /// Describes the records that may not stay, and the violations of the invariants.
@@ -165,6 +169,8 @@ pub(super) fn is_of_cluster(record: &Record) -> bool {
         Record::Namespace(namespace) => namespace.number == NamespaceNumber(1),
         Record::NamespaceName(number) => *number == 1,
         Record::Meta(_) | Record::Config(_) | Record::ConfigFile(_) | Record::ApiKey(_) => true,
+        Record::Hold(_) => true,
+        Record::PackHolds(_) => true,
         Record::Schedule(schedule) => schedule.closed_at.is_some(),
         Record::Due(due) => {
             due.run.kind == ExecutionKind::Schedule && due.kind == DueKind::Retention
@@ -187,7 +193,11 @@ pub(super) fn is_of_empty_namespace(record: &Record) -> bool {
         | Record::DeploymentVersion(_)
         | Record::QueueVersions(_)
         | Record::BatchJob(_)
+        | Record::NamespacePacks(_)
+        | Record::QueuedPack(_)
+        | Record::PackObject(_)
         | Record::BatchProgress(_) => true,
+        Record::Pack(pack) => pack.has_archived(),
         Record::Visibility(row) => row.run.kind == ExecutionKind::BatchJob,
         Record::Due(due)
             if due.run.kind == ExecutionKind::BatchJob

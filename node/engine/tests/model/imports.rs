@@ -32,7 +32,9 @@ impl Walk {
         let step = match (self.draw(10), recent) {
             (0, _) => request("", "", ABORT),
             (1, _) => request("", "", Step::Part(ImportPart::default())),
-            (_, Some(run)) if has_begun => {
+            (_, Some(run))
+                if has_begun && run.added.packing.as_ref().is_none_or(|it| it.pack == 0) =>
+            {
                 let step = Step::Workflow(export::workflow(&self.memory, &run));
                 request(&run.run.id, &run.run_id, step)
             }
@@ -141,6 +143,7 @@ fn fires_only_retentions(memory: &Memory) -> bool {
 
 fn move_a_walk(seed: u64) {
     let (mut source, mut target) = (Walk::bootstrapped(seed), Walk::bootstrapped(!seed));
+    source.packer.is_off = true;
     source.propose(Mutation::RaiseEngineVersion(ENGINE_VERSION));
     target.propose(Mutation::RaiseEngineVersion(ENGINE_VERSION));
     // The second pass replaces the copies of the first.

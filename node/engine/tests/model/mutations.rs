@@ -39,6 +39,9 @@ impl Walk {
         if let Some(mutation) = self.callback_or_pause().or_else(|| self.end_mutation()) {
             return mutation;
         }
+        if let Some(mutation) = self.pack_mutation() {
+            return mutation;
+        }
         match self.draw(1_000) {
             0..=89 => self.start(),
             90..=119 => self.signal(),
@@ -120,14 +123,17 @@ impl Walk {
         }) else {
             return self.start();
         };
-        let run = steadfast_engine::read::run(&self.memory, &run).unwrap();
-        let Some(run) = run else { return self.start() };
+        self.reset_of(&run).unwrap_or_else(|| self.start())
+    }
+
+    pub(super) fn reset_of(&mut self, run: &RunRef) -> Option<Mutation> {
+        let run = steadfast_engine::read::run(&self.memory, run).unwrap()?;
         let finish_event_id = if self.chance(90) {
             run.last_completed_started_event_id + 1
         } else {
             self.number(run.next_event_id + 2)
         };
-        Mutation::ResetWorkflowExecution(Proto(wire::ResetWorkflowExecutionRequest {
+        let request = wire::ResetWorkflowExecutionRequest {
             namespace: "default".into(),
             workflow_execution: Some(WorkflowExecution {
                 workflow_id: run.run.id.clone(),
@@ -137,7 +143,8 @@ impl Walk {
             workflow_task_finish_event_id: finish_event_id,
             request_id: format!("reset-{}", self.step - self.draw(3)),
             ..Default::default()
-        }))
+        };
+        Some(Mutation::ResetWorkflowExecution(Proto(request)))
     }
 
     fn start_request(&mut self) -> wire::StartWorkflowExecutionRequest {
@@ -380,7 +387,8 @@ impl Walk {
             },
             (1..=6, Some(run)) => Mutation::DeleteSlice(run),
             (7..=14, _) => Mutation::PurgeNamespace(NamespaceNumber(2)),
-            (15..=19, _) => Mutation::RaiseEngineVersion(self.engine_version_max),
+            (15..=18, _) => Mutation::RaiseEngineVersion(self.engine_version_max),
+            (19, _) => Mutation::ReleaseHold,
             (20..=29, _) => Mutation::ShutdownWorker {
                 namespace: "default".into(),
                 sticky_task_queue: "sticky".into(),

@@ -5,6 +5,7 @@ use crate::model::counts::Counts;
 use crate::model::ends;
 use crate::model::memory::Memory;
 use crate::model::owed::OwedCalls;
+use crate::model::packs::{self, Packer};
 use bytes::Bytes;
 use std::sync::Arc;
 use steadfast_engine::check::{check_run, check_state, check_state_strictly};
@@ -48,6 +49,7 @@ pub(crate) struct Walk {
     /// No rule that leaves records or callers behind has changed an execution.
     is_strict: bool,
     pub(crate) owed: OwedCalls,
+    pub(crate) packer: Packer,
 }
 
 impl Walk {
@@ -81,6 +83,7 @@ impl Walk {
             digests: Vec::new(),
             is_strict: true,
             owed: OwedCalls::default(),
+            packer: Packer::default(),
         };
         walk.propose(Mutation::Bootstrap {
             cluster_id: "cluster".into(),
@@ -173,8 +176,10 @@ impl Walk {
         self.owed.note(&self.memory, mutation, &changes);
         ends::check_notifications(&self.memory, mutation, &changes);
         let check_expiry = ends::check_expiry(&self.memory, mutation);
+        let check_archive = packs::check_archive(&self.memory, mutation, &changes);
         self.memory.merge(changes);
         check_expiry(&self.memory);
+        check_archive(&self.memory);
         self.is_strict &= self.step == 1
             || meta(&self.memory)
                 .unwrap()
@@ -195,7 +200,10 @@ impl Walk {
                 self.counts.accept(mutation);
                 self.save_reply_tokens(reply);
             }
-            Err(refusal) => self.counts.refuse(&refusal),
+            Err(refusal) => {
+                self.counts.refuse(&refusal);
+                self.follow_refusal(mutation, &refusal);
+            }
         }
         for effect in effects {
             if let Effect::TaskAssigned { task, .. } = effect {
@@ -234,6 +242,7 @@ impl Walk {
             false => check_state(&self.memory).unwrap(),
         };
         assert!(violations.is_empty(), "step {}: {violations:#?}", self.step);
+        self.packer.store.check(&self.memory);
     }
 
     fn save_reply_tokens(&mut self, reply: Reply) {

@@ -1,6 +1,6 @@
 //! Verbs for what follows the end of a run: its notifications and its retention.
 
-use super::{Args, Script, nexus};
+use super::{Args, Script, packs};
 use steadfast_engine::id::NamespaceNumber;
 use steadfast_engine::notification::{self, NotificationEnd};
 use steadfast_engine::tables::NotificationRuleRef;
@@ -15,7 +15,7 @@ pub(super) fn step(script: &mut Script, args: &Args) {
         "current" => current(script, args),
         "reset_points" => reset_points(script),
         "places" => super::places::show(script),
-        _ => nexus::step(script, args),
+        _ => packs::step(script, args),
     }
 }
 

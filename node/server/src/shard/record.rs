@@ -73,6 +73,8 @@ impl state::Record for StateRecord {
             Record::Import(import) => 1_024 + 64 * import.endpoints.len(),
             Record::Visibility(row) => 256 + 3 * row.added.encoded_len(),
             Record::QueueVersions(versions) => 256 * versions.len(),
+            Record::Pack(pack) => 1_024 + pack.frames as usize / 4,
+            Record::PackHolds(holds) => holds.iter().map(|hold| 64 + hold.name.len()).sum(),
             Record::Notification(notification) => 1_024 + notification.workflow.encoded_len(),
             Record::Callback(callback) => {
                 let failure = callback.update_failure.as_ref();
@@ -85,6 +87,7 @@ impl state::Record for StateRecord {
             | Record::QueueConfig(_)
             | Record::Config(_)
             | Record::ConfigFile(_)
+            | Record::Hold(_)
             | Record::ApiKey(_)
             | Record::Namespace(_) => 1_024,
             Record::Meta(_)
@@ -108,6 +111,10 @@ impl state::Record for StateRecord {
             | Record::WaitingRun(_)
             | Record::CountedAttempt(_)
             | Record::NotificationBacklog(_)
+            | Record::NamespacePacks(_)
+            | Record::QueuedRun(_)
+            | Record::QueuedPack(_)
+            | Record::PackObject(_)
             | Record::IndexProgress(_) => 256,
             Record::Posting | Record::ExecutionCount(_) => 0,
         };

@@ -81,7 +81,7 @@ impl ReapplyFilter {
         self.excluded.contains(&kind.into())
     }
 
-    fn excludes_all(&self) -> bool {
+    pub(crate) fn excludes_all(&self) -> bool {
         #[expect(deprecated, reason = "it still counts among all")]
         let cancel = Exclude::CancelRequest;
         let kinds = [Exclude::Signal, Exclude::Update, Exclude::Nexus, cancel];

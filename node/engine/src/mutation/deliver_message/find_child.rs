@@ -14,12 +14,14 @@ use crate::event::{Attributes, NewEvent};
 use crate::execution::{child, send};
 use crate::id::{ExecutionKind, RunRef};
 use crate::import::has_imports;
+use crate::packs;
 use crate::proto::Proto;
 use crate::read::target::{locate, number_of};
 use crate::read::{self, StoredRun, history};
 use crate::reply::{Fault, Stop};
+use crate::rules::Rule;
 use crate::tables::{Child, MessageBody, Run, StartChild, WriteSet};
-use crate::tables::{Record, keys};
+use crate::tables::{Record, Records, keys, wrong_record};
 use steadfast_proto::temporal::common::v1::{WorkflowExecution, WorkflowType};
 use steadfast_proto::temporal::enums::v1::RetryState;
 use steadfast_proto::temporal::failure::v1::failure::FailureInfo;
@@ -28,6 +30,9 @@ use steadfast_proto::temporal::history::v1::ChildWorkflowExecutionFailedEventAtt
 
 /// Limits the runs that one mutation reads. Other workflows may have used the child's id since.
 const SLICE_RUNS: usize = 100;
+/// Limits the search of a reset for moved children to about 10,000 runs. Beyond it, the message of a
+/// child waits for the recall.
+const RESET_SEARCH_STEPS: u64 = 100_000;
 const DELETED: &str = "the child workflow was deleted, so its result is unknown";
 
 enum Search {
@@ -76,6 +81,37 @@ pub(super) fn apply(
         }
     }
     Ok(())
+}
+
+/// Returns the moved runs that the new run of a reset will ask for their ends. The reset waits for
+/// them, so that no message has to.
+pub(in crate::mutation) fn moved_children(
+    set: &WriteSet<'_>,
+    parent: &RunRef,
+) -> Result<Vec<RunRef>, Fault> {
+    let mut moved = Vec::new();
+    if !set.follows(Rule::Packs) {
+        return Ok(moved);
+    }
+    let Some(parent) = read::run(set, parent)?.filter(|run| run.pending_children > 0) else {
+        return Ok(moved);
+    };
+    let until = set.budget.used() + RESET_SEARCH_STEPS;
+    for found in Records::under(set, &keys::child_prefix(&parent.run)) {
+        let (_, record) = found?;
+        let Record::Child(pending) = &*record else {
+            return Err(wrong_record(&record));
+        };
+        let mut below = packs::state(set, pending.namespace)?.map(|_| u64::MAX);
+        while let Some(from) = below.take() {
+            match search(set, &parent, pending, from)? {
+                Search::Found(run) => moved.extend(run.is_moved().then(|| run.run.clone())),
+                Search::Paused(next) if set.budget.used() < until => below = Some(next),
+                Search::Paused(_) | Search::Missing => {}
+            }
+        }
+    }
+    Ok(moved)
 }
 
 fn search(set: &WriteSet<'_>, parent: &Run, pending: &Child, below: u64) -> Result<Search, Fault> {
@@ -162,6 +198,10 @@ fn repeat_reports(
     let Some(close) = &run.close else {
         return Ok(());
     };
+    // Nobody would get the end, so it is not worth a recall.
+    if run.is_moved() && find_open_parent(set, parent, initiated_event_id)?.is_none() {
+        return Ok(());
+    }
     // If the newest run of the chain names a later one, the later one was deleted.
     let mut event = None;
     if close.new_execution_run_id.is_empty() && run.reset_run_id.is_empty() {

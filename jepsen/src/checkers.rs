@@ -2,9 +2,11 @@
 
 mod a_batch_operates_once;
 mod a_completed_activity_is_not_handed_out_again;
+mod a_deleted_payload_is_in_no_object;
 mod a_pinned_run_never_meets_another_version;
 mod a_repeat_with_another_body_has_no_effect;
 mod a_request_id_has_one_effect;
+mod a_restore_has_what_was_acknowledged;
 mod a_run_closes_once;
 mod a_task_is_handed_out_once;
 mod a_workflow_is_linearizable;
@@ -22,7 +24,9 @@ mod each_end_is_notified;
 mod enough_has_happened;
 mod event_ids_are_dense;
 mod events_are_in_legal_order;
+mod histories_read_back_equal;
 mod lists_show_what_was_acknowledged;
+mod no_closed_run_is_missing_from_the_archive;
 mod no_run_waits_beside_a_free_place;
 mod nodes_never_go_back;
 mod nothing_comes_from_nowhere;
@@ -101,6 +105,10 @@ checkers! {
     places_go_by_priority_and_arrival,
     running_activities_keep_their_limit,
     each_end_is_notified,
+    histories_read_back_equal,
+    no_closed_run_is_missing_from_the_archive,
+    a_deleted_payload_is_in_no_object,
+    a_restore_has_what_was_acknowledged,
     enough_has_happened,
 }
 

@@ -1,5 +1,6 @@
 //! Collects the results of a run, for the checkers.
 
+use crate::archive::Archive;
 use crate::log_story::{Logs, Shortened};
 use crate::operation::{Answer, CallRequest, Journal, Operation, Outcome};
 use crate::simulation::Met;
@@ -96,6 +97,16 @@ impl Observation {
     }
 }
 
+/// The signals around the time to which a lost cluster was restored. All times are since 1970.
+#[derive(Debug, Clone)]
+pub struct Restored {
+    pub until: Duration,
+    /// When the lost cluster acknowledged each signal. The signals have the numbers from 0 on.
+    pub acknowledged: Vec<Duration>,
+    /// The number and the time of each signal in the restored history.
+    pub signals: Vec<(usize, Duration)>,
+}
+
 /// The input of all checkers.
 #[derive(Debug, Clone, Default)]
 pub struct Evidence {
@@ -137,6 +148,10 @@ pub struct Evidence {
     pub unended: bool,
     /// Virtual time during which clients sent requests.
     pub lasted: Duration,
+    /// `None` without an object store.
+    pub archive: Option<Archive>,
+    /// `None` unless the cluster was restored to a time.
+    pub restored: Option<Restored>,
 }
 
 /// Observations of workers and nodes can differ in time by less than this.
@@ -166,7 +181,7 @@ impl Replica {
 }
 
 impl FinalRun {
-    /// Reads a run's history.
+    /// Reads a run's history. Returns `None` if it has moved to the object store.
     ///
     /// # Errors
     /// Fails if the run does not exist or its history cannot be read.
@@ -175,7 +190,7 @@ impl FinalRun {
         workflow_id: &str,
         run_id: &str,
         status: i32,
-    ) -> Result<FinalRun, Violation> {
+    ) -> Result<Option<FinalRun>, Violation> {
         let found = |what: &dyn fmt::Display| {
             Violation::new(
                 "listed_runs_are_readable",
@@ -189,6 +204,9 @@ impl FinalRun {
         let run = resolve(view, number, workflow_id, run_id)
             .map_err(|fault| found(&fault))?
             .map_err(|refusal| found(&refusal))?;
+        if run.is_moved() {
+            return Ok(None);
+        }
         let mut events = Vec::new();
         let mut from = Some(1);
         while let Some(first) = from {
@@ -198,12 +216,12 @@ impl FinalRun {
             events.extend(history.events);
             from = page.next;
         }
-        Ok(FinalRun {
+        Ok(Some(FinalRun {
             workflow_id: workflow_id.to_owned(),
             run_id: run_id.to_owned(),
             status,
             events,
-        })
+        }))
     }
 }
 

@@ -17,6 +17,7 @@ mod host;
 pub mod machine;
 mod nemesis;
 mod network;
+mod object_store;
 mod record;
 mod run;
 pub mod sealed;
@@ -49,7 +50,14 @@ fn io(what: impl Into<String>) -> impl FnOnce(io::Error) -> TestMachineError {
 /// Runs a command-line tool and returns its trimmed output.
 fn tool(words: &[&str]) -> Result<String, TestMachineError> {
     let (program, arguments) = words.split_first().unwrap_or((&"true", &[]));
-    let output = Command::new(program).args(arguments).output();
+    output_of(Command::new(program).args(arguments))
+}
+
+/// Runs a command and returns its trimmed output.
+fn output_of(command: &mut Command) -> Result<String, TestMachineError> {
+    let words = std::iter::once(command.get_program()).chain(command.get_args());
+    let words: Vec<_> = words.map(|word| word.display().to_string()).collect();
+    let output = command.output();
     let output = output.map_err(io(words.join(" ")))?;
     if output.status.success() {
         return Ok(String::from_utf8_lossy(&output.stdout).trim().to_owned());

@@ -1,7 +1,7 @@
 //! Runs whole clusters on one thread. Clocks, randomness, disks and network follow from a seed.
 //!
 //! Not simulated: gRPC connections of clients (requests enter decoded), the HTTP of notifications,
-//! threads, and sled (a model with the same contract replaces it).
+//! the HTTP of the object store, threads, and sled (a model with the same contract replaces it).
 
 mod clock;
 mod cluster;
@@ -13,6 +13,8 @@ mod operator;
 mod outbound;
 mod panics;
 mod situation;
+mod store;
+mod storing;
 mod swarm;
 mod trace;
 mod whole;

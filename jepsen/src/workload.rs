@@ -2,6 +2,7 @@
 //! fail, and die; workflows with activities, timers, children and signals.
 
 mod activity_worker;
+pub mod archived;
 mod batch_jobs;
 mod caller;
 mod client;
@@ -141,7 +142,7 @@ fn payload(text: &str) -> Option<Payloads> {
     })
 }
 
-fn text(payloads: Option<&Payloads>) -> String {
+pub(crate) fn text(payloads: Option<&Payloads>) -> String {
     let first = payloads.and_then(|payloads| payloads.payloads.first());
     first
         .map(|payload| String::from_utf8_lossy(&payload.data).into_owned())

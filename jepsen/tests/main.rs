@@ -2,6 +2,7 @@
 
 #![cfg(test)]
 
+mod archive;
 mod long_profile;
 mod machine;
 mod rules;

@@ -6,6 +6,7 @@
 
 pub mod leader_kills;
 pub mod lists;
+pub mod moved;
 pub mod outcome;
 pub mod sequence;
 pub mod suite;

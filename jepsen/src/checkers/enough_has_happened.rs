@@ -50,6 +50,13 @@ pub(super) fn check(evidence: &Evidence) -> Vec<String> {
     if !evidence.has_moved && evidence.notifications.is_empty() {
         found.push("no workflow under a limit has notified its end".to_owned());
     }
+    if evidence
+        .archive
+        .as_ref()
+        .is_some_and(|it| it.moved_runs == 0)
+    {
+        found.push("no final history came from the object store".to_owned());
+    }
     found
 }
 

@@ -73,6 +73,7 @@ pub async fn measure(options: &RunOptions, say: fn(&str)) -> Result<Vec<Row>, Te
         logs: &options.out,
         began: Instant::now(),
         disk_bytes: IMAGE_BYTES + DISK_FACTOR * options.fill_bytes,
+        store: None,
     };
     let cluster = Cluster::start(&plan).await?;
     let addresses: Vec<_> = cluster.hosts.iter().map(|host| &host.addresses).collect();

@@ -278,7 +278,7 @@ mod tests {
         };
         for (run, status) in workload::all_rows(&caller).await.expect("there is a list") {
             let run = FinalRun::read(&leader.view(), &run.0, &run.1, status);
-            evidence.runs.push(run.expect("it is in the list"));
+            evidence.runs.extend(run.expect("it is in the list"));
         }
         evidence.journal = caller.journal().clone();
         cluster.stop().await;

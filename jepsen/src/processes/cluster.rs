@@ -2,6 +2,7 @@
 
 use super::host::{Host, Start, address, wire};
 use super::machine::Machine;
+use super::object_store::Access;
 use super::switch::{Link, Port, Switch};
 use super::watch::{self, Watch};
 use super::{TestMachineError, io};
@@ -32,6 +33,7 @@ pub(super) struct Cluster {
     founders: String,
     binary: PathBuf,
     logs: PathBuf,
+    store: Option<Access>,
     pub(super) channels: Channels,
     pub(super) watch: Watch,
     next_node: u64,
@@ -53,6 +55,7 @@ pub(super) struct Plan<'a> {
     pub(super) began: Instant,
     /// The size of each disk.
     pub(super) disk_bytes: u64,
+    pub(super) store: Option<&'a Access>,
 }
 
 /// Returns the addresses of each host: in the switch, or else on loopback.
@@ -107,6 +110,7 @@ impl Cluster {
             founders,
             binary: plan.binary.to_owned(),
             logs: plan.logs.to_owned(),
+            store: plan.store.cloned(),
             watch: Watch::begin(plan.began, &channels),
             channels,
             next_node: u64::from(plan.nodes) + 1,
@@ -130,6 +134,7 @@ impl Cluster {
             node,
             members,
             log: &log,
+            store: self.store.as_ref(),
         };
         self.watch.lives_again(node);
         let host = &mut self.hosts[at];

@@ -26,6 +26,8 @@ pub(super) struct Final {
     pub(super) runs: Vec<FinalRun>,
     /// The number of marks with digests from more than one node.
     pub(super) marks_compared: usize,
+    /// The number of runs whose histories came from the object store.
+    pub(super) moved_runs: usize,
 }
 
 type Admin = AdminServiceClient<Channel>;
@@ -45,7 +47,8 @@ pub(super) async fn read(cluster: &Cluster, caller: &Caller) -> Result<Final, Fa
     }
     let mut found = Final::default();
     for ((workflow_id, run_id), status) in rows {
-        let run = one_run(&mut nodes, &workflow_id, &run_id, status).await?;
+        let (run, has_moved) = one_run(&mut nodes, &workflow_id, &run_id, status).await?;
+        found.moved_runs += usize::from(has_moved);
         found.runs.push(run);
     }
     found.marks_compared = digests(&mut nodes).await?;
@@ -82,14 +85,15 @@ async fn converged(cluster: &Cluster) -> Result<(), Violation> {
     }
 }
 
-/// Reads a run's history from all nodes and checks that all copies are equal.
+/// Reads a run's history from all nodes and checks that all copies are equal. Also returns whether a
+/// node read it from the object store.
 async fn one_run(
     nodes: &mut [(u64, Admin)],
     workflow_id: &str,
     run_id: &str,
     status: i32,
-) -> Result<FinalRun, Failure> {
-    let mut histories = Vec::new();
+) -> Result<(FinalRun, bool), Failure> {
+    let (mut histories, mut has_moved) = (Vec::new(), false);
     for (node, client) in nodes {
         let request = admin::LocalHistoryRequest {
             namespace: NAMESPACE.into(),
@@ -103,6 +107,7 @@ async fn one_run(
             );
             Violation::new("each_node_has_every_run", what)
         })?;
+        has_moved |= answer.get_ref().moved;
         histories.push((*node, answer.into_inner().history));
     }
     for (node, history) in &histories {
@@ -117,12 +122,13 @@ async fn one_run(
     let bytes = histories.swap_remove(0).1;
     let history = History::decode(bytes)
         .map_err(|error| Violation::new("histories_are_readable", error.to_string()))?;
-    Ok(FinalRun {
+    let run = FinalRun {
         workflow_id: workflow_id.to_owned(),
         run_id: run_id.to_owned(),
         status,
         events: history.events,
-    })
+    };
+    Ok((run, has_moved))
 }
 
 /// Checks that all nodes have the same digest for the same mark. Returns the number of compared marks.

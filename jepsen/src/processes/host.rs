@@ -4,6 +4,7 @@ use super::cluster::Plan;
 use super::disk::Disk;
 use super::group::{Controller, Group};
 use super::network::Network;
+use super::object_store::Access;
 use super::{TestMachineError, io, tool};
 use crate::workload::receiver;
 use std::fs::File;
@@ -53,6 +54,7 @@ pub(super) struct Start<'a> {
     /// `--initial-members …` or `--join …`.
     pub(super) members: [&'a str; 2],
     pub(super) log: &'a Path,
+    pub(super) store: Option<&'a Access>,
 }
 
 impl Host {
@@ -140,6 +142,10 @@ impl Host {
         .arg(&self.secret)
         .args(crate::tls::node_option())
         .args(start.members);
+        if let Some(store) = start.store {
+            command.args(["--object-store", &store.url]);
+            command.envs(store.variables.iter().cloned());
+        }
         if super::sealed::inside().is_err() {
             // Without namespaces, the node must notice itself that this process has ended.
             command.args(["--dev-parent", &std::process::id().to_string()]);

@@ -5,10 +5,12 @@
 mod callers;
 mod disks;
 mod limits;
+mod lost_cluster;
 mod members;
 mod network;
 mod nodes;
 mod restored;
+mod store_steps;
 
 use super::TestMachineError;
 use super::caller_faults::Callers;

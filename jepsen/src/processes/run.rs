@@ -7,20 +7,25 @@ use super::fault::{FAULTS, Fault, Need};
 use super::final_state::{self, Final};
 use super::machine::Machine;
 use super::nemesis::{Event, Failure, Nemesis, STEADY_RATE};
+use super::object_store::ObjectStore;
 use super::record::{self, Record, Valid};
 use super::{TestMachineError, io, timeline};
+use crate::archive::{Archive, ClosedRun};
 use crate::evidence::{Evidence, Violation};
 use crate::program::say;
 use crate::simulation::{Recording, Trace};
 use crate::workload::typed::{is_typed, replay};
-use crate::workload::{self, Caller, Habits, Transport};
+use crate::workload::{self, Caller, Habits, Transport, archived};
 use rand::seq::SliceRandom;
 use rand::{Rng, SeedableRng};
 use rand_chacha::ChaCha8Rng;
 use std::collections::BTreeMap;
 use std::path::PathBuf;
 use std::time::{Duration, Instant};
+use steadfast_test_nodes::S3Server;
+use tokio::task::JoinHandle;
 use tokio::time::timeout;
+use tokio_util::sync::CancellationToken;
 
 /// The behaviour of clients and workers while faults happen.
 const HABITS: Habits = Habits {
@@ -40,8 +45,12 @@ const WARM_UP: Duration = Duration::from_secs(3);
 /// second. The schedule that skips may have several actions left, which take six seconds each.
 const CLIENTS_END: Duration = Duration::from_secs(180);
 const DRAIN: Duration = Duration::from_secs(120);
+/// Limits both restores from the object store, with the reads of the archive.
+const RESTORED: Duration = Duration::from_secs(600);
 /// The number of kinds of faults in a mix that the seed draws.
 const DRAWN: usize = 8;
+/// The folder that is deleted after the run.
+const DISKS: &str = "disks";
 
 /// The options of a run.
 #[derive(Debug, Clone)]
@@ -65,6 +74,8 @@ pub struct RunOptions {
     pub binary: PathBuf,
     /// Whether nodes and clients use TLS.
     pub tls: bool,
+    /// Whether the cluster has an object store, from which it is restored at the end.
+    pub object_store: bool,
     /// The command that repeats this run.
     pub command: String,
 }
@@ -74,9 +85,17 @@ pub struct RunOptions {
 /// # Errors
 /// Fails if the test machine has an error. The run then has no result.
 pub async fn run(options: &RunOptions) -> Result<bool, TestMachineError> {
-    let scratch = options.out.join("disks");
+    let scratch = options.out.join(DISKS);
     std::fs::create_dir_all(&scratch).map_err(io(scratch.display().to_string()))?;
     let mut machine = Machine::probe(&scratch, &options.binary)?;
+    if options.object_store && !S3Server::is_installed() {
+        let skipped = [("lost-cluster".to_owned(), S3Server::MISSING.to_owned())];
+        print_impossible(&skipped.into(), options.where_possible);
+        return Ok(options.where_possible);
+    }
+    if options.object_store {
+        machine.switch = Err("the object store listens only on loopback".into());
+    }
     let mut chance = ChaCha8Rng::seed_from_u64(options.seed);
     let (faults, skipped) = choose(options, &machine, &mut chance);
     if !faults.iter().any(|fault| fault.need() == Need::FakeTime) {
@@ -88,18 +107,34 @@ pub async fn run(options: &RunOptions) -> Result<bool, TestMachineError> {
         say("this machine can produce none of these faults; --list shows the possible ones");
         return Ok(options.where_possible);
     }
+    let record = Record::new(options, &faults, skipped);
+    Box::pin(run_on(&machine, options, faults, chance, record)).await
+}
+
+async fn run_on(
+    machine: &Machine,
+    options: &RunOptions,
+    faults: Vec<Fault>,
+    mut chance: ChaCha8Rng,
+    mut record: Record,
+) -> Result<bool, TestMachineError> {
+    let scratch = options.out.join(DISKS);
+    let mut store = match options.object_store {
+        true => Some(ObjectStore::start(&options.binary, &scratch, &options.out).await?),
+        false => None,
+    };
     let trace = Trace::begin(Recording::Off);
     let began = Instant::now();
-    let mut record = Record::new(options, &faults, skipped);
     let plan = Plan {
         nodes: options.nodes,
         seed: chance.random(),
         binary: &options.binary,
-        machine: &machine,
+        machine,
         scratch: &scratch,
         logs: &options.out,
         began,
         disk_bytes: IMAGE_BYTES,
+        store: store.as_ref().map(|store| &store.of_nodes),
     };
     let mut cluster = Cluster::start_with(&plan, options.tls).await?;
     let mut result = wait_until_ready(&mut cluster).await;
@@ -120,7 +155,15 @@ pub async fn run(options: &RunOptions) -> Result<bool, TestMachineError> {
         ..Evidence::default()
     };
     if result.is_ok() {
-        result = collect_evidence(&mut nemesis, until, options, &last, &mut evidence).await;
+        result = collect_evidence(
+            &mut nemesis,
+            store.as_mut(),
+            until,
+            options,
+            &last,
+            &mut evidence,
+        )
+        .await;
     }
     gather(&nemesis, &mut evidence, &mut record, &options.out);
     record.judge(result, &evidence);
@@ -166,6 +209,10 @@ fn choose(
     for fault in wanted {
         match fault.missing(machine) {
             Some(why) => drop(skipped.insert(fault.name().to_owned(), why)),
+            None if options.object_store && fault.comes_last() => {
+                let why = "the run ends with a restore from the object store";
+                skipped.insert(fault.name().to_owned(), why.to_owned());
+            }
             None => faults.push(fault),
         }
     }
@@ -189,14 +236,24 @@ async fn wait_until_ready(cluster: &mut Cluster) -> Result<(), Failure> {
 
 async fn collect_evidence(
     nemesis: &mut Nemesis,
+    mut store: Option<&mut ObjectStore>,
     until: Instant,
     options: &RunOptions,
     last: &[Fault],
     evidence: &mut Evidence,
 ) -> Result<(), Failure> {
+    let end = CancellationToken::new();
+    let archiving = store.is_some().then(|| {
+        let caller = nemesis.callers.caller.fork(10_000);
+        tokio::spawn(archived::run(caller, end.clone()))
+    });
     nemesis.watch_nodes(WARM_UP).await?;
+    if let Some(store) = &mut store {
+        nemesis.kill_during_each_step(store).await?;
+    }
     nemesis.run(until).await?;
     nemesis.mend().await?;
+    end.cancel();
     let loses_majority = last.contains(&Fault::LostMajority);
     if loses_majority {
         nemesis.lose_minority().await?;
@@ -211,11 +268,50 @@ async fn collect_evidence(
     if last.contains(&Fault::RestoredBackup) {
         nemesis.restore(&options.binary, &options.out).await?;
     }
+    if let Some((store, client)) = store.zip(archiving) {
+        let lost = Box::pin(lose_cluster(nemesis, store, client, options, evidence));
+        let late = || Violation::new("the_archive_answers", "a call has no answer");
+        timeout(RESTORED, lost).await.map_err(|_| late())??;
+    }
+    read_final_state(nemesis, options, evidence).await
+}
+
+/// Waits until all runs of the archiving namespace are archived, and then replaces the cluster.
+async fn lose_cluster(
+    nemesis: &mut Nemesis,
+    store: &mut ObjectStore,
+    client: JoinHandle<Vec<ClosedRun>>,
+    options: &RunOptions,
+    evidence: &mut Evidence,
+) -> Result<(), Failure> {
+    let runs = client.await;
+    let archive = evidence.archive.insert(Archive {
+        runs: runs.map_err(|error| Violation::new("clients_end", error.to_string()))?,
+        unexpired: archived::wait_for_retention(&nemesis.callers.caller).await,
+        ..Archive::default()
+    });
+    evidence.restored = Some(nemesis.lose_cluster(store, &options.out).await?);
+    nemesis.read_archive(store, archive).await
+}
+
+async fn read_final_state(
+    nemesis: &mut Nemesis,
+    options: &RunOptions,
+    evidence: &mut Evidence,
+) -> Result<(), Failure> {
     let caller = nemesis.callers.caller.fork(0);
     let Final {
         runs,
         marks_compared,
+        moved_runs,
     } = final_state::read(&nemesis.cluster, &caller).await?;
+    if let Some(archive) = &mut evidence.archive {
+        archive.moved_runs = moved_runs;
+        let (archived, objects) = (archive.runs.len(), archive.objects.len());
+        say(&format!(
+            "{moved_runs} moved runs, {archived} archived or deleted runs, {objects} objects"
+        ));
+    }
     say(&format!(
         "{} runs, {marks_compared} marks compared",
         runs.len()

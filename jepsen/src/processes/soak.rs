@@ -79,6 +79,7 @@ pub async fn soak(options: &RunOptions, say: fn(&str)) -> Result<Report, TestMac
         logs: &options.out,
         began: Instant::now(),
         disk_bytes: IMAGE_BYTES,
+        store: None,
     };
     let mut cluster = Cluster::start(&plan).await?;
     let mut wrong = Vec::new();

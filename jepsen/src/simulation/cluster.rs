@@ -3,6 +3,7 @@
 use super::clock::WrongClock;
 use super::network::SimulatedNetwork;
 use super::outbound;
+use super::store::FailingStore;
 use super::trace::Trace;
 use crate::workload::Receiver;
 use futures::FutureExt;
@@ -147,6 +148,7 @@ pub struct Cluster {
     joined: BTreeMap<u64, u64>,
     doors: NodeDirectory,
     receiver: Receiver,
+    store: Option<FailingStore>,
     lives: u64,
     /// The newest engine version that each node's program supports.
     programs: BTreeMap<u64, u32>,
@@ -197,6 +199,7 @@ impl Cluster {
             joined: BTreeMap::new(),
             doors: NodeDirectory::default(),
             receiver: Receiver::simulated(),
+            store: None,
             lives: 0,
             programs: BTreeMap::new(),
             new_program: ENGINE_VERSION,
@@ -207,6 +210,15 @@ impl Cluster {
             cluster.restart(Crashed { id, disk, clock }).await?;
         }
         Ok(cluster)
+    }
+
+    /// Gives all nodes an object store, also those that start later.
+    pub(super) fn add_store(&mut self) -> FailingStore {
+        let store = FailingStore::new(self.seed, &self.trace);
+        for shard in self.doors.shards() {
+            store.attach(&shard, &self.sizes);
+        }
+        self.store.insert(store).clone()
     }
 
     /// Starts a new machine with an empty disk, which asks the member `asks` to join the cluster.
@@ -268,6 +280,9 @@ impl Cluster {
         let (options, environment, disk) = self.new_life(id, disk, &clock);
         let node = Box::pin(Node::start_with(options, environment)).await?;
         outbound::connect(node.shard(), &self.receiver);
+        if let Some(store) = &self.store {
+            store.attach(node.shard(), &self.sizes);
+        }
         self.network.listen(&name(id), node.raft().inbound());
         let access = NodeAccess {
             shard: node.shard().clone(),

@@ -3,14 +3,17 @@
 use super::nemesis::Nemesis;
 use super::situation;
 use crate::evidence::{Evidence, FinalRun, Replica, Violation};
-use crate::workload::{self, Caller, Row};
+use crate::workload::{self, Caller, NAMESPACE, Row, archived};
+use futures::future::join_all;
 use std::time::Duration;
 use steadfast_engine::check::check_state;
 use steadfast_server::shard::View;
-use tokio::time::Instant;
+use tokio::time::{Instant, timeout};
 
 /// All replicas must have applied the same entries within this time.
 const CONVERGE: Duration = Duration::from_secs(60);
+/// A healthy object store must return a history within this time.
+const FETCHED: Duration = Duration::from_secs(120);
 /// Limits the tries to list the runs of a cluster that keeps changing.
 const LISTS: usize = 20;
 
@@ -41,7 +44,7 @@ pub(super) async fn read(
         return Err(Violation::new("nodes_run", "no node runs"));
     };
     let view = shard.view();
-    runs(&view, workload::all_rows(caller).await?, evidence)?;
+    runs(&view, caller, workload::all_rows(caller).await?, evidence).await?;
     evidence.logs = std::mem::take(&mut nemesis.logs);
     Ok(())
 }
@@ -70,7 +73,7 @@ pub(super) async fn read_unended(
             && before == Some(view.applied())
         {
             unsound(id, &view, evidence)?;
-            runs(&view, rows, evidence)?;
+            runs(&view, caller, rows, evidence).await?;
             return Ok(true);
         }
     }
@@ -85,12 +88,44 @@ fn unsound(id: u64, view: &View, evidence: &mut Evidence) -> Result<(), Violatio
     Ok(())
 }
 
-fn runs(view: &View, rows: Vec<Row>, evidence: &mut Evidence) -> Result<(), Violation> {
-    for (run, status) in rows {
-        let run = FinalRun::read(view, &run.0, &run.1, status)?;
-        evidence.runs.push(run);
+async fn runs(
+    view: &View,
+    caller: &Caller,
+    rows: Vec<Row>,
+    evidence: &mut Evidence,
+) -> Result<(), Violation> {
+    let mut moved = Vec::new();
+    for row in rows {
+        match FinalRun::read(view, &row.0.0, &row.0.1, row.1)? {
+            Some(run) => evidence.runs.push(run),
+            None => moved.push(moved_run(caller, row)),
+        }
+    }
+    if let Some(archive) = &mut evidence.archive {
+        archive.moved_runs = moved.len();
+    }
+    for run in join_all(moved).await {
+        evidence.runs.push(run?);
     }
     Ok(())
+}
+
+/// Reads a moved run as a client does. It is closed, so it is the same as at the time of the view.
+async fn moved_run(caller: &Caller, row: Row) -> Result<FinalRun, Violation> {
+    let ((workflow_id, run_id), status) = row;
+    let read = archived::history(caller, NAMESPACE, &workflow_id, &run_id);
+    match timeout(FETCHED, read).await {
+        Ok(Ok(events)) => Ok(FinalRun {
+            workflow_id,
+            run_id,
+            status,
+            events,
+        }),
+        failed => {
+            let what = format!("{workflow_id} {run_id}: {failed:?}");
+            Err(Violation::new("listed_runs_are_readable", what))
+        }
+    }
 }
 
 /// Reads all records of each view. Returns `None` if a read finds the damage of a disk:

@@ -31,9 +31,17 @@ pub enum Situation {
     DiskLow,
     /// The engine version of the cluster was raised.
     EngineVersionRaised,
+    /// The object store took seconds for a call.
+    StoreSlow,
+    /// The object store refused a call.
+    StoreDown,
+    /// The object store carried out a call, and its answer was lost.
+    StoreAnswerLost,
+    /// The object store carried out a call seconds after the node had given up.
+    StoreCallLate,
 }
 
-pub const SITUATIONS: [Situation; 13] = [
+pub const SITUATIONS: [Situation; 17] = [
     Situation::Mark,
     Situation::Merge,
     Situation::Purge,
@@ -47,6 +55,10 @@ pub const SITUATIONS: [Situation; 13] = [
     Situation::DamageFound,
     Situation::DiskLow,
     Situation::EngineVersionRaised,
+    Situation::StoreSlow,
+    Situation::StoreDown,
+    Situation::StoreAnswerLost,
+    Situation::StoreCallLate,
 ];
 
 /// How often each situation occurred.

@@ -1,6 +1,7 @@
 //! Runs one seed and returns its verdict.
 
 use super::nemesis::Nemesis;
+use super::storing::Storing;
 use super::swarm::Swarm;
 use super::{
     Cluster, Met, NodeDirectory, Recording, Trace, final_state, in_virtual_time, moving, panics,
@@ -14,6 +15,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::sync::atomic::AtomicU64;
 use std::time::Duration;
+use tokio::task::JoinHandle;
 use tokio::time::{Instant, timeout};
 
 /// After the faults, all workflows must finish within this time.
@@ -28,8 +30,13 @@ const UPGRADES_EVERY: u64 = 3;
 const CLOCKS_EVERY: u64 = 10;
 const CLOCKS_FROM: u64 = 5;
 
+/// One of this many seeds has an object store, starting with `STORES_FROM`. No other period has this
+/// factor, so the store meets each other choice that depends on the seed's number.
+const STORES_EVERY: u64 = 7;
+const STORES_FROM: u64 = 2;
+
 /// How many requests clients send.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Load {
     /// The seed draws the load.
     Drawn,
@@ -38,6 +45,8 @@ pub enum Load {
     Looking,
     /// The drawn load begins on another cluster, and its namespace moves. There are no batch jobs.
     Moving,
+    /// The drawn load with an object store, whatever the seed.
+    Storing,
 }
 
 const LOOKING: (u64, u64) = (2, 6);
@@ -52,6 +61,17 @@ pub struct RunOptions {
     pub lasts: Duration,
     pub load: Load,
     pub recording: Recording,
+}
+
+impl RunOptions {
+    /// Depends on the seed itself, so that the values that other seeds draw stay the same.
+    fn has_store(&self) -> bool {
+        match self.load {
+            Load::Drawn => self.seed % STORES_EVERY == STORES_FROM,
+            Load::Storing => true,
+            Load::Looking | Load::Moving => false,
+        }
+    }
 }
 
 /// The result of a seed.
@@ -153,7 +173,7 @@ async fn collect_evidence(
     looks: Arc<AtomicU64>,
     evidence: &mut Evidence,
 ) -> Result<(), Violation> {
-    let cluster = Cluster::start_sized(options.seed, swarm.nodes, swarm.sizes, trace)
+    let mut cluster = Cluster::start_sized(options.seed, swarm.nodes, swarm.sizes, trace)
         .await
         .map_err(|error| Violation::new("nodes_start", error.to_string()))?;
     let moves = options.load == Load::Moving;
@@ -169,6 +189,8 @@ async fn collect_evidence(
         trace,
     );
     workload::work(&caller, swarm.workers);
+    let store = options.has_store().then(|| cluster.add_store());
+    let storing = store.map(|store| Storing::begin(options.seed, store, &caller));
     cluster.network().set_conditions(swarm.conditions);
     let nemesis_chance = ChaCha8Rng::seed_from_u64(chance.random());
     let mut nemesis = Nemesis::new(cluster, swarm.clone(), nemesis_chance, trace);
@@ -178,12 +200,7 @@ async fn collect_evidence(
         nemesis.begin_upgrade();
     }
     let until = Instant::now() + options.lasts;
-    let client = |number| Client::new(&caller, number);
-    let mut clients: Vec<_> = (0..swarm.clients)
-        .map(|number| tokio::spawn(client(number).run(until)))
-        .collect();
-    let onlookers = swarm.clients..swarm.clients + swarm.onlookers;
-    clients.extend(onlookers.map(|number| tokio::spawn(client(number).look(until))));
+    let mut clients = start_clients(&caller, swarm, until);
     if moves {
         clients.extend(workload::automate_for_a_move(&caller, until));
         let moves_at = until - options.lasts * 2 / 3;
@@ -199,12 +216,25 @@ async fn collect_evidence(
         let receiver = nemesis.cluster().receiver();
         clients.extend(workload::automate(&caller, receiver, until));
     }
-    let result = nemesis.run(until).await;
-    let result = match result {
-        Ok(()) => check_liveness(&mut nemesis, &caller, clients).await,
-        Err(violation) => Err(violation),
-    };
+    let mut result = nemesis.run(until).await;
+    storing.iter().for_each(Storing::stop_store);
+    if result.is_ok() {
+        result = check_liveness(&mut nemesis, &caller, clients).await;
+    }
+    if let Some(storing) = storing {
+        result = storing
+            .finish(result, &mut nemesis, &caller, evidence)
+            .await;
+    }
     conclude(result, nemesis, &caller, evidence).await
+}
+
+fn start_clients(caller: &Caller, swarm: &Swarm, until: Instant) -> Vec<JoinHandle<()>> {
+    let client = |number| Client::new(caller, number);
+    let clients = (0..swarm.clients).map(|number| tokio::spawn(client(number).run(until)));
+    let onlookers = swarm.clients..swarm.clients + swarm.onlookers;
+    let onlookers = onlookers.map(|number| tokio::spawn(client(number).look(until)));
+    clients.chain(onlookers).collect()
 }
 
 /// Adds the records of the nemesis and the final state to the evidence.
@@ -244,7 +274,7 @@ async fn conclude(
 async fn check_liveness(
     nemesis: &mut Nemesis,
     caller: &Caller,
-    clients: Vec<tokio::task::JoinHandle<()>>,
+    clients: Vec<JoinHandle<()>>,
 ) -> Result<(), Violation> {
     nemesis.heal().await?;
     caller.set_habits(caller.habits().calm());

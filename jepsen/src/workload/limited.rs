@@ -165,7 +165,7 @@ fn notifications(receiver: &Receiver) -> [(&'static str, Value); 3] {
 }
 
 /// Repeats a change of the configuration until the cluster acknowledges it.
-async fn set(caller: &Caller, key: &str, value: &Value) {
+pub(super) async fn set(caller: &Caller, key: &str, value: &Value) {
     let request = SetConfigRequest {
         key: key.into(),
         value: Some(value.to_string()),

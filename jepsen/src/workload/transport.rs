@@ -109,6 +109,20 @@ impl Workflow {
         }
     }
 
+    pub(super) async fn delete_namespace(
+        self,
+        request: Request<operator::DeleteNamespaceRequest>,
+    ) -> Result<Response<operator::DeleteNamespaceResponse>, Status> {
+        match self {
+            Workflow::Decoded(shard, _) => {
+                Box::pin(api::services(shard).delete_namespace(request)).await
+            }
+            Workflow::Channel(channel) => {
+                Box::pin(OperatorServiceClient::new(channel).delete_namespace(request)).await
+            }
+        }
+    }
+
     pub(super) async fn create_nexus_endpoint(
         self,
         request: Request<operator::CreateNexusEndpointRequest>,
@@ -192,4 +206,8 @@ calls! {
     describe_schedule(DescribeScheduleRequest) -> DescribeScheduleResponse,
     start_batch_operation(StartBatchOperationRequest) -> StartBatchOperationResponse,
     describe_batch_operation(DescribeBatchOperationRequest) -> DescribeBatchOperationResponse,
+    register_namespace(RegisterNamespaceRequest) -> RegisterNamespaceResponse,
+    delete_workflow_execution(DeleteWorkflowExecutionRequest) -> DeleteWorkflowExecutionResponse,
+    list_archived_workflow_executions(ListArchivedWorkflowExecutionsRequest)
+        -> ListArchivedWorkflowExecutionsResponse,
 }

@@ -137,6 +137,12 @@ bugs! {
         "A claim that rides with a mutation or is eager ignores the limit of activities.";
     NotificationIsLost "notification_is_lost" "node"
         "A notification is dropped after a failed attempt.";
+    HistoryDroppedBeforeUpload "history_dropped_before_upload" "node"
+        "The leader records a pack whose upload has failed, so the nodes drop histories that no object has.";
+    RetentionIgnoresArchive "retention_ignores_archive" "node/engine"
+        "The retention deletes a run that still waits for its pack.";
+    DeadFramesCopied "dead_frames_copied" "node"
+        "A pack that is written again keeps the bytes of deleted runs.";
 }
 
 impl Bug {

@@ -9,6 +9,7 @@ use std::time::Instant;
 use steadfast_tests::cluster::Cluster;
 use steadfast_tests::golden::leader_kills::{self, draw_names};
 use steadfast_tests::golden::lists::Exceptions;
+use steadfast_tests::golden::moved::Moving;
 use steadfast_tests::golden::outcome::{self, Outcome, Outcomes};
 use steadfast_tests::golden::suite::Suite;
 use steadfast_tests::{Error, io};
@@ -42,10 +43,13 @@ struct Golden {
     /// Kills the leader again and again meanwhile; this driver plays the scenarios
     #[arg(long)]
     leader_kills: Option<PathBuf>,
-    /// With leader kills: plays so many, drawn from the seed
+    /// Moves closed histories to an object store; this driver waits for each move
+    #[arg(long, conflicts_with = "leader_kills")]
+    moved: Option<PathBuf>,
+    /// Plays so many of each suite, drawn from the seed
     #[arg(long, default_value_t = usize::MAX)]
     draw: usize,
-    /// With leader kills: for the draw and for the moments
+    /// For the draw, and for the moments of leader kills
     #[arg(long, default_value_t = 1)]
     seed: u64,
 }
@@ -122,7 +126,14 @@ async fn plain(
 ) -> Result<bool, Error> {
     // The recordings show Temporal's default, which refuses `ORDER BY` and `LIKE`.
     let as_temporal = "--dynamic-config-value=system.visibilityDisableOrderByClause=true";
-    let cluster = Cluster::start_with(3, &[as_temporal]).await?;
+    let moving = args.moved.as_deref().map(Moving::new).transpose()?;
+    let more = moving.as_ref().map(Moving::options).unwrap_or_default();
+    let options: Vec<&str> = more
+        .iter()
+        .map(String::as_str)
+        .chain([as_temporal])
+        .collect();
+    let cluster = Cluster::start_with(3, &options).await?;
     let address = cluster.addresses(1).grpc.clone();
     let (mut outcomes, mut skipped) = (Outcomes::new(), 0);
     let all = args.all || args.shrink || !args.filter.is_empty();
@@ -130,12 +141,12 @@ async fn plain(
         let began = Instant::now();
         say(&format!("{} ...", suite.name));
         let names = suite.names(&args.filter).await?;
-        let (excepted, expected): (Vec<_>, Vec<_>) = names
+        let (excepted, expected): (Vec<_>, Vec<_>) = draw_names(names, args.draw, args.seed)
             .into_iter()
             .partition(|name| later.contains(name) || gaps.contains(name));
-        let mut found = suite.play(&address, &expected).await?;
+        let mut found = suite.play(&address, &expected, moving.as_ref()).await?;
         if all {
-            found.extend(suite.play(&address, &excepted).await?);
+            found.extend(suite.play(&address, &excepted, moving.as_ref()).await?);
         }
         skipped += excepted
             .iter()
@@ -159,7 +170,16 @@ async fn plain(
             shrink(&args.lists.join(list), &passed)?;
         }
     }
-    Ok(verdict.unexpected.is_empty())
+    Ok(moving.as_ref().is_none_or(have_moved) && verdict.unexpected.is_empty())
+}
+
+/// Returns whether most closed runs had moved when they were read. Otherwise the run proves little.
+fn have_moved(moving: &Moving) -> bool {
+    let [moved, local] = moving.counts();
+    say(&format!(
+        "closed runs at their first read: {moved} had moved, {local} were local"
+    ));
+    moved > local
 }
 
 /// Removes the exact names that passed from a list. Narrow a glob by hand.

@@ -1,5 +1,6 @@
 //! Runs the runner of a suite, with a time limit.
 
+use super::moved::Moving;
 use super::outcome::{self, Outcome, Outcomes};
 use crate::program::Program;
 use crate::{Error, io};
@@ -52,7 +53,7 @@ impl Suite {
         let args: Vec<String> = std::iter::once("--list".to_owned())
             .chain(patterns.iter().cloned())
             .collect();
-        let (lines, code) = self.run(&args).await?;
+        let (lines, code) = self.run(&args, None).await?;
         // The exit code 2 means that nothing matches.
         if !matches!(code, Some(0 | 2)) {
             return Err(self.runner_error(&lines, code));
@@ -83,7 +84,12 @@ impl Suite {
     ///
     /// # Errors
     /// [`Error`] when the runner can't be started, hangs, or prints nothing.
-    pub async fn play(&self, address: &str, names: &[String]) -> Result<Outcomes, Error> {
+    pub async fn play(
+        &self,
+        address: &str,
+        names: &[String],
+        moving: Option<&Moving>,
+    ) -> Result<Outcomes, Error> {
         if names.is_empty() {
             return Ok(Outcomes::new());
         }
@@ -92,7 +98,7 @@ impl Suite {
         let mut args = vec!["--address".to_owned(), address.to_owned()];
         // A pattern also matches parts of names. Additional scenarios do no harm.
         args.extend(patterns.map(str::to_owned));
-        let (lines, code) = self.run(&args).await?;
+        let (lines, code) = self.run(&args, moving).await?;
         let mut outcomes = outcome::read(&self.name, &lines);
         // The exit code 1 means that some scenarios failed.
         if matches!(code, Some(0 | 1)) && !outcomes.is_empty() {
@@ -113,8 +119,15 @@ impl Suite {
         ))
     }
 
-    async fn run(&self, args: &[String]) -> Result<(Vec<String>, Option<i32>), Error> {
+    async fn run(
+        &self,
+        args: &[String],
+        moving: Option<&Moving>,
+    ) -> Result<(Vec<String>, Option<i32>), Error> {
         let mut command = Command::new(&self.python);
+        if let Some(moving) = moving {
+            moving.drive(&mut command);
+        }
         command
             .arg("run.py")
             .args(args)
@@ -184,7 +197,7 @@ mod tests {
         let golden = tempfile::tempdir().unwrap();
         let suite = suite(golden.path(), "echo ok a; exit 1");
         let outcomes = suite
-            .play("", &["s/a", "s/b"].map(str::to_owned))
+            .play("", &["s/a", "s/b"].map(str::to_owned), None)
             .await
             .unwrap();
         assert_eq!(outcomes["s/a"], Outcome::Passed);

@@ -17,7 +17,7 @@ pub(crate) struct GoldenArgs {
     #[arg(long)]
     golden: Option<PathBuf>,
     /// Record the Temporal server at this address instead; the suite may also be `presence`
-    #[arg(long, value_name = "ADDRESS", conflicts_with_all = ["all", "shrink", "leader_kills"])]
+    #[arg(long, value_name = "ADDRESS", conflicts_with_all = ["all", "shrink", "leader_kills", "moved"])]
     record: Option<String>,
     /// Also run the scenarios that may fail
     #[arg(long)]
@@ -28,10 +28,13 @@ pub(crate) struct GoldenArgs {
     /// Kill leaders meanwhile
     #[arg(long)]
     leader_kills: bool,
-    /// With --leader-kills: draw this many scenarios from the seed instead of all
+    /// Move closed histories to an object store at once, and read them only after their move
+    #[arg(long, conflicts_with = "leader_kills")]
+    moved: bool,
+    /// Draw this many cases of each suite from the seed instead of all
     #[arg(long)]
     draw: Option<usize>,
-    /// With --leader-kills: draw scenarios and moments from this seed
+    /// Draw cases, and the moments of leader kills, from this seed
     #[arg(long, default_value_t = 1)]
     seed: u64,
     /// Use the programs of the last build
@@ -57,9 +60,10 @@ pub(crate) fn run(args: &GoldenArgs) -> Result<(), String> {
     let target = target_dir();
     let logs = target.join("xtask");
     std::fs::create_dir_all(&logs).map_err(|error| format!("{}: {error}", logs.display()))?;
-    let log = logs.join(match args.leader_kills {
-        true => "golden_leader_kills.txt",
-        false => "golden.txt",
+    let log = logs.join(match (args.leader_kills, args.moved) {
+        (true, _) => "golden_leader_kills.txt",
+        (false, true) => "golden_moved.txt",
+        (false, false) => "golden.txt",
     });
     let mut command = Command::new(target.join("debug/golden"));
     command
@@ -79,8 +83,11 @@ pub(crate) fn run(args: &GoldenArgs) -> Result<(), String> {
     if args.leader_kills {
         let driver = root().join("tests/golden/play.py");
         command.args([Path::new("--leader-kills"), &driver]);
-        command.args(["--seed", &args.seed.to_string()]);
     }
+    if args.moved {
+        command.args([Path::new("--moved"), &root().join("tests/golden/moved.py")]);
+    }
+    command.args(["--seed", &args.seed.to_string()]);
     if let Some(count) = args.draw {
         command.args(["--draw", &count.to_string()]);
     }

@@ -60,6 +60,9 @@ struct Arguments {
     /// Use TLS between the nodes and for all clients
     #[arg(long)]
     tls: bool,
+    /// Add an S3 server and `backup --follow`, kill during each of their steps, and restore at the end
+    #[arg(long, conflicts_with = "profile")]
+    object_store: bool,
     /// List the faults, and why this machine cannot produce some
     #[arg(long)]
     list: bool,
@@ -94,6 +97,7 @@ fn perform(arguments: &Arguments) -> Result<bool, String> {
         seed,
         binary: binary(arguments.binary.as_ref())?,
         tls: arguments.tls,
+        object_store: arguments.object_store,
         command: command(arguments, seed),
         out,
     };
@@ -129,6 +133,9 @@ fn command(arguments: &Arguments, seed: u64) -> String {
     }
     if arguments.tls {
         command += " --tls";
+    }
+    if arguments.object_store {
+        command += " --object-store";
     }
     if arguments.where_possible {
         command += " --where-possible";

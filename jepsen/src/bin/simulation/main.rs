@@ -60,6 +60,9 @@ struct Arguments {
     /// Begin each seed on another cluster, and import its namespace under faults
     #[arg(long = "move", conflicts_with_all = ["profile", "speed"])]
     moves: bool,
+    /// Give each seed an object store that fails; one seed in seven has it anyway
+    #[arg(long, conflicts_with_all = ["profile", "speed", "moves"])]
+    object_store: bool,
     /// Write the trace to this file
     #[arg(long, requires = "seed")]
     trace: Option<std::path::PathBuf>,
@@ -115,10 +118,10 @@ impl Arguments {
             done: BTreeSet::new(),
             most: self.most.unwrap_or(u64::MAX),
             lasts: Duration::from_secs(self.ticks),
-            load: if self.moves {
-                Load::Moving
-            } else {
-                Load::Drawn
+            load: match (self.moves, self.object_store) {
+                (true, _) => Load::Moving,
+                (false, true) => Load::Storing,
+                (false, false) => Load::Drawn,
             },
             jobs: self.jobs.unwrap_or(cores),
             bound: self.bound,

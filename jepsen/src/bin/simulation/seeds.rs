@@ -153,12 +153,12 @@ impl Seeds {
 
     fn again(&self, seed: u64) -> String {
         let ticks = self.lasts.as_secs();
-        let moves = if self.load == Load::Moving {
-            " --move"
-        } else {
-            ""
+        let load = match self.load {
+            Load::Moving => " --move",
+            Load::Storing => " --object-store",
+            Load::Drawn | Load::Looking => "",
         };
-        format!("cargo xtask sim --seed {seed} --ticks {ticks}{moves}")
+        format!("cargo xtask sim --seed {seed} --ticks {ticks}{load}")
     }
 
     fn one(&self, seed: u64, looks: &Arc<AtomicU64>) -> Outcome {

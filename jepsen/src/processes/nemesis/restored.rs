@@ -6,8 +6,9 @@ use super::{Event, Failure, Nemesis};
 use crate::evidence::Violation;
 use crate::processes::cluster::READY;
 use crate::processes::fault::Fault;
-use crate::processes::{TestMachineError, tool};
+use crate::processes::{TestMachineError, output_of, tool};
 use std::path::Path;
+use std::process::Command;
 use std::time::Duration;
 use steadfast_test_nodes::{restore, restore_from_data_dir};
 
@@ -39,8 +40,9 @@ impl Nemesis {
         for at in places {
             self.destroy(at)?;
         }
-        let command = restore("jepsen", &backup, &restored, &self.cluster.nodes());
-        let members = self.start_restored(&binary, command, &restored).await?;
+        let mut command = Command::new(&*binary);
+        command.args(restore("jepsen", &backup, &restored, &self.cluster.nodes()));
+        let members = self.start_restored(command, &restored).await?;
         let what = format!("all were killed, and {members} made of a backup");
         self.record(Fault::RestoredBackup, from, what)
     }
@@ -78,18 +80,18 @@ impl Nemesis {
             self.cluster.hosts[survivor].disk.data_dir(),
             out.join("survived"),
         );
-        let command =
-            restore_from_data_dir("jepsen", &data, &lost, &restored, &self.cluster.nodes());
-        let members = self
-            .start_restored(&binary.to_string_lossy(), command, &restored)
-            .await?;
+        let (mut command, nodes) = (Command::new(binary), self.cluster.nodes());
+        command.args(restore_from_data_dir(
+            "jepsen", &data, &lost, &restored, &nodes,
+        ));
+        let members = self.start_restored(command, &restored).await?;
         let what =
             format!("nodes {lost:?} lost their disks, and {members} were made of the last one");
         self.record(Fault::LostMajority, from, what)
     }
 
     /// Kills the node of a host and deletes its data. The host keeps the id for the restored node.
-    fn destroy(&mut self, at: usize) -> Result<(), Failure> {
+    pub(super) fn destroy(&mut self, at: usize) -> Result<(), Failure> {
         let node = self.cluster.hosts[at].node;
         self.cluster.forget(at)?;
         self.cluster.hosts[at].node = node;
@@ -98,19 +100,16 @@ impl Nemesis {
 
     /// Runs the restore `command`, copies the data from `restored` to the disks, and waits until the
     /// nodes serve. Returns the new members.
-    async fn start_restored(
+    pub(super) async fn start_restored(
         &mut self,
-        binary: &str,
-        command: Vec<String>,
+        mut command: Command,
         restored: &Path,
     ) -> Result<String, Failure> {
         let places = self.cluster.occupied_hosts();
         let members = self.cluster.reset_founders();
         let version = self.cluster.hosts[places[0]].engine_version.to_string();
-        let mut words = vec![binary];
-        words.extend(command.iter().map(String::as_str));
-        words.extend(["--test-engine-version", &version]);
-        tool(&words).map_err(failed("restore"))?;
+        command.args(["--test-engine-version", &version]);
+        output_of(&mut command).map_err(failed("restore"))?;
         for at in &places {
             let host = &self.cluster.hosts[*at];
             let node = host.node.unwrap_or_default();
@@ -130,14 +129,17 @@ impl Nemesis {
     }
 
     fn record(&mut self, fault: Fault, from: Duration, what: String) -> Result<(), Failure> {
-        let fault = fault.name();
-        *self.happened.entry(fault.to_owned()).or_default() += 1;
-        let event = Event {
+        self.note(Event {
             from,
             to: self.began.elapsed(),
-            fault,
+            fault: fault.name(),
             what,
-        };
+        })
+    }
+
+    /// Records a fault that happened outside of the rounds.
+    pub(super) fn note(&mut self, event: Event) -> Result<(), Failure> {
+        *self.happened.entry(event.fault.to_owned()).or_default() += 1;
         crate::processes::run::print_event(&event);
         self.events.push(event);
         self.check_nodes()

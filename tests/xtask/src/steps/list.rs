@@ -82,10 +82,12 @@ fn real_processes(seed: u64) -> Vec<Step> {
     let torture = "torture --no-build --where-possible --cuts 20";
     let planted = format!("{torture} --seed 1 --plant delta_not_synced");
     let kills = "golden --no-build --leader-kills --draw 30";
+    let moved = "golden --no-build --moved --draw 30";
     let twins = "lockstep --no-build --twins --stable --where-possible";
     let mut steps = vec![
         waits("golden suites", "golden --no-build"),
         waits("golden histories under leader kills", kills),
+        waits("golden suites with moved histories", moved),
         waits("lockstep", "lockstep --no-build --stable --where-possible"),
         waits("twins", twins),
         waits(
@@ -115,7 +117,7 @@ fn real_processes(seed: u64) -> Vec<Step> {
 
 /// Runs with real processes, in which all faults must happen. Every machine can do the first. The
 /// others need namespaces, a TUN device and loop devices, and are skipped without them.
-fn real_faults() -> [Step; 6] {
+fn real_faults() -> [Step; 7] {
     let run = |name: &str, options: &str| {
         let command = format!("xtask jepsen --no-build --where-possible --seed 1 {options}");
         step(Waits, &format!("real faults: {name}"), &command)
@@ -137,6 +139,10 @@ fn real_faults() -> [Step; 6] {
         run("members and files", &(minute(members) + " --tls")),
         run("damaged files", &(minute(files) + " --nodes 5")),
         run("lost majority", majority),
+        run(
+            "lost cluster",
+            "--object-store --nemesis kill-leader --time-limit 10",
+        ),
     ]
 }
 

@@ -5,6 +5,7 @@
 
 mod driver;
 mod kills;
+mod known;
 mod lists;
 mod numbered;
 mod schedules;
@@ -117,7 +118,10 @@ pub(crate) struct MoreArgs {
     /// For `cargo xtask bench --limits`: only start or terminate the --workflows
     #[arg(long, hide = true)]
     numbered: Option<numbered::Action>,
-    /// The number of the first of the --numbered workflows
+    /// For `cargo xtask bench --object-store`: write or check workflows that follow from their numbers
+    #[arg(long, hide = true)]
+    known: Option<known::Action>,
+    /// The number of the first of the --numbered or --known workflows
     #[arg(long, hide = true, default_value_t = 0)]
     first: u64,
     #[command(flatten)]
@@ -207,6 +211,9 @@ async fn bench(mut args: BenchArgs, more: MoreArgs) -> Result<(), Failure> {
     let client = client.map_err(Failure::failed)?;
     if let Some(action) = more.numbered {
         return numbered::run(&client, action, &args, &more).await;
+    }
+    if let Some(action) = more.known {
+        return known::run(&client, action, &args, &more).await;
     }
     if more.terminated > 0 {
         return terminated::run(client, &args, more.terminated).await;

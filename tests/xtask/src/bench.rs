@@ -11,6 +11,7 @@ mod growth;
 mod idle;
 mod limits;
 mod lists;
+mod object_store;
 mod page;
 mod pairs;
 mod plot;
@@ -21,6 +22,7 @@ mod start_dev;
 mod strace;
 mod targets;
 mod temporal;
+mod threads;
 
 pub(crate) use choice::{BenchArgs, run};
 pub(crate) use cluster::Cluster;
@@ -173,15 +175,24 @@ fn run_rows(quick: bool) -> Result<(), String> {
     let count = (SIGNALS.count / divisor).max(20).to_string();
     let report = cluster.measure(SIGNALS.to, &["--signals", &count])?;
     add_row(&mut table, SIGNALS.name, &report);
+    drop(cluster);
     let text = format!(
-        "{}\n{CIRCUMSTANCES}\n\n{table}",
-        document::setting(&cluster::program())
+        "{}\n{CIRCUMSTANCES}\n\n{table}\n{}",
+        document::setting(&cluster::program()),
+        threads::table(divisor)?
     );
     say(&text);
     if quick {
         return Ok(());
     }
     document::replace(PERFORMANCE, "bench", &text)
+}
+
+/// Prints only the table of the threads.
+fn run_threads(quick: bool) -> Result<(), String> {
+    cluster::build()?;
+    say(&threads::table(if quick { 10 } else { 1 })?);
+    Ok(())
 }
 
 fn add_row(table: &mut String, name: &str, report: &Value) {

@@ -1,8 +1,8 @@
 //! The options of `cargo xtask bench`, which choose one measurement.
 
 use super::{
-    against, cluster, costs, endurance, failover, flame, growth, limits, lists, page, schedules,
-    sdk, start_dev, strace, targets, temporal,
+    against, cluster, costs, endurance, failover, flame, growth, limits, lists, object_store, page,
+    schedules, sdk, start_dev, strace, targets, temporal,
 };
 use crate::moving;
 use std::path::PathBuf;
@@ -44,7 +44,7 @@ pub(crate) struct BenchArgs {
     /// --against, also compare the programs without a rule
     #[arg(long, conflicts_with_all = [
         "strace", "endurance", "failover", "schedules", "filled", "sdk", "targets", "temporal",
-        "flame", "security", "import", "growth", "nodes", "workflows",
+        "flame", "security", "import", "growth", "nodes", "workflows", "threads", "object_store",
     ])]
     limits: bool,
     /// Only compare three nodes with Temporal's development server, and draw the plot
@@ -69,6 +69,15 @@ pub(crate) struct BenchArgs {
     /// Only measure `steadfast import`; `--import -- --help` lists the options for its sizes
     #[arg(long, group = "measurement", conflicts_with = "quick")]
     import: bool,
+    /// Only measure the CPU time of the apply thread and of Raft's thread for a workflow
+    #[arg(long, group = "measurement")]
+    threads: bool,
+    /// Only measure the targets of the object store; needs 23 GB of free space without --quick
+    #[arg(long, group = "measurement")]
+    object_store: bool,
+    /// With --object-store: measure only these parts
+    #[arg(long, value_delimiter = ',', requires = "object_store")]
+    part: Vec<object_store::Part>,
     /// Options of --import
     #[arg(last = true, value_name = "OPTIONS", requires = "import")]
     import_options: Vec<String>,
@@ -110,6 +119,8 @@ pub(crate) fn run(args: &BenchArgs) -> Result<(), String> {
             moving::bench(&cluster::program(), &args.import_options)
         }
         _ if args.costs => costs::run(),
+        _ if args.threads => super::run_threads(args.quick),
+        _ if args.object_store => object_store::run(&args.part, args.quick),
         other if args.limits => limits::run(other.as_deref(), args.quick),
         Some(other) if args.targets => targets::run(other, args.quick),
         Some(_) if args.quick => {

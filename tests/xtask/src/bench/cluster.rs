@@ -95,9 +95,25 @@ impl Cluster {
         options: &[&str],
         is_kept: bool,
     ) -> Result<Cluster, String> {
+        let mut cluster = Self::launch(Command::new(program), dir, options)?;
+        cluster.is_kept = is_kept;
+        Ok(cluster)
+    }
+
+    /// Starts the measured program in a new folder, with more options and environment variables.
+    pub(super) fn with_variables(
+        dir: PathBuf,
+        options: &[&str],
+        variables: &[(String, String)],
+    ) -> Result<Cluster, String> {
+        let mut command = Command::new(program());
+        command.envs(variables.iter().cloned());
+        Self::launch(command, dir, options)
+    }
+
+    fn launch(mut command: Command, dir: PathBuf, options: &[&str]) -> Result<Cluster, String> {
         // The file of an earlier run would name processes that have ended.
         std::fs::remove_file(dir.join("dev.json")).ok();
-        let mut command = Command::new(&program);
         dev(&mut command, &dir, 0)
             .args(options)
             .env("STEADFAST_LOG_LEVEL", "warn")
@@ -109,12 +125,12 @@ impl Cluster {
         });
         let (dev, file) = started.map_err(|error| error.to_string())?;
         Ok(Cluster {
-            program,
+            program: command.get_program().into(),
             dir,
             dev,
             file,
             client_options: Vec::new(),
-            is_kept,
+            is_kept: false,
         })
     }
 
@@ -182,6 +198,23 @@ impl Cluster {
         address
             .map(String::from)
             .ok_or_else(|| "the cluster has no leader".to_string())
+    }
+
+    /// Sets a key of the dynamic configuration to a JSON value.
+    pub(super) fn set_config(&self, key: &str, value: &str) -> Result<(), String> {
+        let address = format!("--address={}", self.addresses());
+        let set = ["cluster", "config", "set", key, value];
+        self.output(&[&set[..], &["--output=json", &address]].concat())
+            .map(drop)
+    }
+
+    /// Returns the node that leads.
+    pub(super) fn leader(&self) -> Result<Node, String> {
+        let leader = self.address(To::Leader)?;
+        let addresses = self.addresses();
+        let mut nodes = addresses.split(',').zip(self.nodes()?);
+        let found = nodes.find(|(address, _)| *address == leader);
+        Ok(found.ok_or("the cluster has no leader")?.1)
     }
 
     /// Runs `steadfast bench` once.

@@ -3,11 +3,16 @@
 use super::cluster::Node;
 use std::io::{Read, Write};
 use std::net::TcpStream;
-use std::time::Duration;
+use std::thread::sleep;
+use std::time::{Duration, Instant};
 use steadfast_test_nodes::{bytes_in, metric, rss_kib};
 
 const TIMEOUT: Duration = Duration::from_secs(5);
 const MIB: u64 = 1 << 20;
+const WAIT_LIMIT: Duration = Duration::from_secs(180);
+const WAIT_INTERVAL: Duration = Duration::from_millis(100);
+/// The leader's slowest loop looks for work once a second.
+const IDLE_AFTER: Duration = Duration::from_millis(2_500);
 
 /// The figures of a node at one moment.
 #[derive(Debug, Clone, Copy, Default)]
@@ -30,8 +35,7 @@ pub(super) struct Sample {
 
 impl Sample {
     pub(super) fn of(node: &Node) -> Result<Sample, String> {
-        let page = get(&node.http, "/metrics")
-            .map_err(|error| format!("http://{}/metrics: {error}", node.http))?;
+        let page = metrics(node)?;
         let count = |name: &str| metric(&page, name);
         Ok(Sample {
             rss_mib: rss_kib(node.pid).map_err(|error| error.to_string())? >> 10,
@@ -49,6 +53,45 @@ impl Sample {
     pub(super) fn of_all(nodes: &[Node]) -> Result<Vec<Sample>, String> {
         nodes.iter().map(Sample::of).collect()
     }
+}
+
+fn metrics(node: &Node) -> Result<String, String> {
+    get(&node.http, "/metrics").map_err(|error| format!("http://{}/metrics: {error}", node.http))
+}
+
+/// Returns the sum of a metric over the nodes.
+pub(super) fn sum(nodes: &[Node], name: &str) -> Result<u64, String> {
+    let value = |node| metrics(node).map(|page| metric(&page, name));
+    nodes.iter().map(value).sum()
+}
+
+/// Waits until a condition holds.
+pub(super) fn wait_for(
+    what: &str,
+    mut holds: impl FnMut() -> Result<bool, String>,
+) -> Result<(), String> {
+    let begun = Instant::now();
+    while !holds()? {
+        if begun.elapsed() > WAIT_LIMIT {
+            return Err(format!("waited {WAIT_LIMIT:?} in vain for {what}"));
+        }
+        sleep(WAIT_INTERVAL);
+    }
+    Ok(())
+}
+
+/// Waits until a node applies no more mutations.
+pub(super) fn wait_until_idle(node: &Node) -> Result<(), String> {
+    let (mut counts, mut changed) = (String::new(), Instant::now());
+    wait_for("the end of the mutations", || {
+        let page = metrics(node)?;
+        let is_count = |line: &&str| line.starts_with("steadfast_mutations_total");
+        let now: String = page.lines().filter(is_count).collect();
+        if now != counts {
+            (counts, changed) = (now, Instant::now());
+        }
+        Ok(changed.elapsed() >= IDLE_AFTER)
+    })
 }
 
 /// Sends a GET request over a new connection, and returns the body.

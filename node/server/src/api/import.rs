@@ -1,9 +1,9 @@
 //! The RPCs of `steadfast import`, and the refusal of other calls while a namespace is imported.
 
 use super::rpc::{Kind, Rpc, Service};
-use super::status::{convert_fault, convert_refusal, invalid};
+use super::status::{convert_fault, convert_refusal, convert_unavailable, invalid};
 use super::{Api, nexus_endpoint, oversize};
-use crate::shard::Class;
+use crate::shard::{Class, Unavailable};
 use bytes::Bytes;
 use prost::{Message, Name};
 use steadfast_engine::import::{self, REQUEST_IDS_MAX, RUNS_MAX};
@@ -133,11 +133,15 @@ pub(super) async fn export(
     import::read::export_run(&view, &*run.map_err(convert_refusal)?).map_err(fault)
 }
 
-/// Refuses a call that needs more than a read of a namespace that is being imported. SDKs repeat it.
+/// Refuses a call that needs more than a read, if its namespace is being imported or the cluster is
+/// held after a restore. SDKs repeat it.
 pub(super) fn check_call(api: &Api, rpc: &Rpc, name: &str) -> Result<(), Status> {
     let only_reads = matches!(rpc.kind, Kind::Read | Kind::Wait | Kind::List);
     if only_reads || rpc.service == Service::Admin || rpc.name == "RegisterNamespace" {
         return Ok(());
+    }
+    if api.shard.leads_held_cluster() {
+        return Err(convert_unavailable(Unavailable::Held));
     }
     match namespace::by_name(&api.shard.view(), name).map_err(|fault| convert_fault(&fault))? {
         Some(found) if found.is_importing() => Err(Status::unavailable(found.importing_text())),

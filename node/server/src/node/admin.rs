@@ -4,7 +4,7 @@ use super::backup::Backups;
 use crate::api::{Admin, AdminError, BackupStream};
 use crate::shard::{RaiseError, Shard, Unavailable};
 use std::time::Duration;
-use steadfast_engine::quarantine;
+use steadfast_engine::{hold, quarantine};
 use steadfast_engine::read::namespace;
 use steadfast_proto::internal::admin::v1 as wire;
 use steadfast_raft::{MembershipError, Peer, RaftNode};
@@ -51,6 +51,7 @@ impl NodeAdmin {
             | Unavailable::Overloaded
             | Unavailable::Full(..)
             | Unavailable::DiskLow
+            | Unavailable::Held
             | Unavailable::StatesDiffer
             | Unavailable::Stopping
             | Unavailable::DeadlineExceeded => AdminError::Unknown(why.to_string()),
@@ -164,6 +165,9 @@ impl Admin for NodeAdmin {
             problems.push(format!("node {node_id} does not serve: {why}"));
         }
         problems.extend(self.shard.disk_problems());
+        if hold::find(&self.shard.view()).is_ok_and(|found| found.is_some()) {
+            problems.push(hold::TEXT.to_owned());
+        }
         if quarantine::list(&self.shard.view(), 0, 1).is_ok_and(|runs| !runs.is_empty()) {
             problems.push(
                 "executions are quarantined: see `steadfast cluster quarantine list`".to_owned(),

@@ -65,6 +65,9 @@ impl Core {
         if office.is_resigning() {
             return Err(Unavailable::NotLeader);
         }
+        if self.is_held(office) && !mutation.passes_hold() {
+            return Err(Unavailable::Held);
+        }
         let (bytes, wanted) = self.prepare(&mutation)?;
         let Some(admitted) = office.admission.enter(class, bytes.len()) else {
             self.telemetry.overloaded.add(1);
@@ -119,7 +122,7 @@ impl Core {
 
     /// Returns whether this node must not propose. The next leader proposes the skipped mutations.
     pub(crate) fn proposes_nothing(&self, office: &Office) -> bool {
-        self.is_split() || office.is_resigning()
+        self.is_split() || office.is_resigning() || self.is_held(office)
     }
 
     fn prepare(&self, mutation: &Mutation) -> Result<(Vec<u8>, Vec<QueueKey>), Unavailable> {

@@ -13,6 +13,7 @@ use std::fmt;
 use std::ops::Range;
 use std::sync::Arc;
 use std::time::Duration;
+use steadfast_net::blocking;
 
 /// Limits the wait for an answer, retries included.
 const ANSWER_LIMIT: Duration = Duration::from_secs(30);
@@ -88,7 +89,7 @@ impl Inner {
             async move { own.library.put_opts(&path, bytes.into(), mode.into()).await }.boxed();
         if len > INLINE_BYTES_MAX {
             // The library hashes the bytes at the first poll.
-            let begun = tokio::task::spawn_blocking(|| match (&mut put).now_or_never() {
+            let begun = blocking(|| match (&mut put).now_or_never() {
                 Some(done) => std::future::ready(done).boxed(),
                 None => put,
             });
@@ -128,7 +129,7 @@ impl Inner {
         let path = self.path(&prefix).await?;
         if let Some(root) = self.address.folder() {
             let walk = move || page.fill(&root, &prefix).map(|()| page.found);
-            let walked = self.within(0, tokio::task::spawn_blocking(walk)).await?;
+            let walked = self.within(0, blocking(walk)).await?;
             let found = walked.map_err(|error| self.unavailable(error))?;
             return found.map_err(|error| self.unavailable(error));
         }

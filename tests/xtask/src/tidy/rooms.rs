@@ -183,6 +183,9 @@ fn clocks_and_chance_come_through_their_seams() {
     let clocks = [
         "node/server/src/clock.rs",
         "node/server/src/clock/",
+        // The default clock of the store for tests.
+        "node/objects/src/memory.rs",
+        "node/objects/tests/",
         "node/src/cli/",
         "node/src/cli.rs",
         "node/raft/tests/",

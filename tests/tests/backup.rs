@@ -1,5 +1,7 @@
 //! Backs up a cluster under load, and restores a new cluster from the backup.
 
+mod hold;
+mod store;
 mod survivor;
 mod update;
 

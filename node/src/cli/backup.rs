@@ -1,14 +1,19 @@
-//! `steadfast backup`: copies the state files of a running cluster into a folder.
+//! `steadfast backup`: copies the state files of a running cluster into a folder or a store.
 
+mod hold;
+mod follow;
 mod origin;
 mod series;
+pub(super) mod stored;
 
+pub(super) use follow::StoredLog;
 pub(super) use series::refuse_series;
 
 use crate::cli::cluster::{Admin, ask_any, leader_of};
 use crate::cli::remote::RemoteArgs;
 use crate::cli::{Failure, Output, one_thread_runtime, released, say};
 pub(super) use origin::{Access, access_of};
+use hold::Hold;
 use origin::{Origin, SUMMARY, check_cluster, replace_file};
 use series::Keep;
 use std::collections::BTreeMap;
@@ -22,6 +27,7 @@ use steadfast_server::config;
 use steadfast_server::restore::Progress;
 use steadfast_storage::disk::RealDisk;
 use steadfast_storage::state::{Backup, BackupWriter, Manifest, StateError};
+use stored::{StoreArgs, StoredSeries};
 use tokio::time::timeout;
 use tonic::Streaming;
 
@@ -32,6 +38,7 @@ const BEGIN_LIMIT: Duration = Duration::from_secs(130);
 const IDLE_LIMIT: Duration = Duration::from_secs(60);
 /// Limits one message. The manifest may have some megabytes; all other messages are small.
 const MESSAGE_BYTES: usize = 8 << 20;
+const CURE: &str = "continue it with --update";
 
 /// Options of `steadfast backup`.
 #[derive(Debug, Clone, clap::Args)]
@@ -58,14 +65,19 @@ pub struct BackupArgs {
 /// More options of `steadfast backup`.
 #[derive(Debug, Clone, clap::Args)]
 pub(crate) struct MoreArgs {
-    /// Add a backup to the series in this folder instead, verify it, and then delete old ones
-    #[arg(long, env = "STEADFAST_INTO", value_name = "DIR")]
+    /// Add a backup to the series in this folder or store instead, and then delete old ones; a
+    /// store is s3://BUCKET/PREFIX, gs://…, az://… or file:///…
+    #[arg(long, env = "STEADFAST_INTO", hide_env_values = true, value_name = "DIR|URL")]
     into: Option<PathBuf>,
     #[command(flatten)]
     keep: Keep,
+    #[command(flatten)]
+    store: StoreArgs,
     /// Update the backup of this cluster that the folder may hold; copy only the missing files
     #[arg(long, env = "STEADFAST_UPDATE")]
     update: bool,
+    #[command(flatten)]
+    follow: follow::FollowArgs,
     #[command(flatten)]
     remote: RemoteArgs,
 }
@@ -74,8 +86,11 @@ pub(crate) struct MoreArgs {
 #[derive(Debug, Clone, clap::Args)]
 #[doc(hidden)]
 pub struct VerifyArgs {
-    /// The folder of one backup
+    /// The folder of one backup, or the URL of a series or of one of its backups
+    #[arg(value_name = "DIR|URL")]
     dir: PathBuf,
+    #[command(flatten)]
+    store: StoreArgs,
 }
 
 /// One copy into one folder.
@@ -84,10 +99,11 @@ struct Job<'a> {
     out: &'a Path,
     update: bool,
     mib_per_second: u64,
+    hold: &'a Hold,
 }
 
 /// The content of [`SUMMARY`], also printed with `--output json`.
-#[derive(Debug, Clone, PartialEq, Eq, serde::Serialize)]
+#[derive(Debug, Clone, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
 struct Summary {
     cluster_id: String,
     cluster_name: String,
@@ -104,34 +120,78 @@ struct Summary {
     version: String,
 }
 
+impl Summary {
+    fn of(head: &admin::BackupHead, manifest: &Manifest, sent_bytes: u64) -> Self {
+        Self {
+            cluster_id: head.cluster_id.clone(),
+            cluster_name: head.cluster_name.clone(),
+            node_id: head.node_id,
+            index: head.index,
+            term: head.term,
+            bytes: head.bytes,
+            sent_bytes,
+            files: manifest.files().count(),
+            version: head.version.clone(),
+        }
+    }
+
+    fn write(&self, out: &Path) -> Result<(), Failure> {
+        let json = serde_json::to_string(self).map_err(Failure::failed)?;
+        replace_file(out, SUMMARY, &json)
+    }
+}
+
 /// Makes a backup.
 pub fn run(args: BackupArgs) -> Result<(), Failure> {
     run_with(&args, &released::without_flags()?)
 }
 
 pub(super) fn run_with(args: &BackupArgs, more: &MoreArgs) -> Result<(), Failure> {
+    if more.follow.is_on() {
+        return follow::run(args, more);
+    }
     let (runtime, profile) = (one_thread_runtime()?, more.remote.resolve(&args.address)?);
-    let make = |out: &Path, update| {
+    let make = |out: &Path, update, hold: &Hold| {
         runtime.block_on(make(&Job {
             profile: &profile,
             out,
             update,
             mib_per_second: args.mib_per_second,
+            hold,
         }))
     };
+    let cluster_id = || {
+        let asked = runtime.block_on(ask_any(&profile.connection, &profile.addresses));
+        asked.map(|(_, status)| status.cluster_id)
+    };
     match (released::given(&args.out), &more.into) {
-        (Some(out), None) => report(&make(out, more.update)?, out, args.output),
+        (Some(out), None) if stored::is_url(out) => Err(Failure::Usage(
+            "--out takes a folder; give the URL of a store to --into".to_owned(),
+        )),
+        (Some(out), None) => {
+            more.store.refuse_key()?;
+            let summary = make(out, more.update, &Hold::of_single_backups())?;
+            report(&summary, &out.display(), args.output)
+        }
         (None, Some(into)) => {
+            if let Some(url) = stored::url_of(into)? {
+                let cluster_id = cluster_id()?;
+                let series = StoredSeries::open_to_write(&url, &more.store, &cluster_id);
+                let series = runtime.block_on(series)?;
+                let added = series.add(&profile, args.mib_per_second, more.keep);
+                let (backup, summary) = runtime.block_on(added)?;
+                return report(&summary, &backup.url_in(&series), args.output);
+            }
+            more.store.refuse_key()?;
             let series = series::Series::lock(into)?;
-            let (_, status) = runtime.block_on(ask_any(&profile.connection, &profile.addresses))?;
-            let new = series.begin(&status.cluster_id)?;
-            let summary = make(&new, true)?;
+            let (new, hold) = (series.begin(&cluster_id()?)?, series.hold()?);
+            let summary = make(&new, true, &hold)?;
             check(&new)?;
-            report(
-                &summary,
-                &series.finish(&summary.cluster_id, more.keep)?,
-                args.output,
-            )
+            let done = series.finish(&summary.cluster_id, more.keep)?;
+            if let Some(since) = series.begun_unix_ms(&summary.cluster_id)? {
+                runtime.block_on(hold.move_to(&profile, since));
+            }
+            report(&summary, &done.display(), args.output)
         }
         (None, None) | (Some(_), Some(_)) => Err(Failure::Usage(
             "give either --out for one backup, or --into for a series; see --help".to_owned(),
@@ -142,6 +202,18 @@ pub(super) fn run_with(args: &BackupArgs, more: &MoreArgs) -> Result<(), Failure
 /// Reads a whole backup, and compares it with its checksums.
 #[doc(hidden)]
 pub fn verify(args: &VerifyArgs) -> Result<(), Failure> {
+    if let Some(url) = stored::url_of(&args.dir)? {
+        return one_thread_runtime()?.block_on(async {
+            let series = StoredSeries::open(&url, &args.store).await?;
+            let (files, bytes) = series.verify().await?;
+            for backup in series.backups().await? {
+                say(&backup.url_in(&series));
+            }
+            say(&format!("{url} is whole: {files} files, {bytes} bytes"));
+            follow::verify_log(&series, &url).await
+        });
+    }
+    args.store.refuse_key()?;
     if !args.dir.exists() {
         let missing = args.dir.display();
         return Err(Failure::failed(format!(
@@ -196,15 +268,14 @@ async fn make(args: &Job<'_>) -> Result<Summary, Failure> {
         finished => finished,
     }
     .map_err(Failure::failed)?;
-    let json = serde_json::to_string(&summary).map_err(Failure::failed)?;
-    replace_file(args.out, SUMMARY, &json)?;
+    summary.write(args.out)?;
     Ok(summary)
 }
 
 /// Copies the files of a new mark that the folder lacks.
 async fn copy(args: &Job<'_>) -> Result<(BackupWriter, Summary), Failure> {
     let (disk, out) = (Arc::new(RealDisk), args.out);
-    let (mut near, status) = choose_node(args.profile, Origin::read(out)).await?;
+    let (mut near, status) = choose_node(args.profile, Origin::read(out).as_ref()).await?;
     let mut leader = leader_of(&mut near, &status).await?;
     // The writer reports why a folder cannot be made.
     series::create_private(out).ok();
@@ -224,21 +295,16 @@ async fn copy(args: &Job<'_>) -> Result<(BackupWriter, Summary), Failure> {
     } else {
         (None, BTreeMap::new())
     };
+    let begun_unix_ms = hold::now_unix_ms();
+    args.hold.extend(&mut leader).await;
     let request = admin::BackupRequest {
         index: take_mark(&mut leader).await?,
         bytes_per_second: args.mib_per_second << 20,
         held,
     };
     let access = Access::of(&near.options);
-    let mut parts = begin(near, request).await?;
-    let head = match next(&mut parts).await? {
-        Some(Part::Head(head)) => head,
-        Some(Part::Chunk(_)) | None => {
-            return Err(Failure::failed("the node sent no list of files"));
-        }
-    };
-    let manifest = Manifest::decode(&head.manifest).map_err(Failure::failed)?;
-    let files = manifest.files().count();
+    let (head, manifest, mut parts) = begin(near, request, CURE).await?;
+    let mut summary = Summary::of(&head, &manifest, 0);
     let writer = match folder {
         Some(folder) => {
             // A proxy or a new process may have answered at the same address.
@@ -248,23 +314,8 @@ async fn copy(args: &Job<'_>) -> Result<(BackupWriter, Summary), Failure> {
         None => BackupWriter::begin(disk, out, manifest),
     };
     let mut writer = writer.map_err(Failure::failed)?;
-    let origin = Origin {
-        access,
-        cluster_id: head.cluster_id,
-        node_id: head.node_id,
-    };
-    origin.write(out)?;
-    let summary = Summary {
-        cluster_id: origin.cluster_id,
-        cluster_name: head.cluster_name,
-        node_id: head.node_id,
-        index: head.index,
-        term: head.term,
-        bytes: head.bytes,
-        sent_bytes: receive(&mut parts, &mut writer).await?,
-        files,
-        version: head.version,
-    };
+    Origin::of(&head, access, begun_unix_ms).write(out)?;
+    summary.sent_bytes = receive(&mut parts, &mut writer).await?;
     Ok((writer, summary))
 }
 
@@ -272,7 +323,7 @@ async fn copy(args: &Job<'_>) -> Result<(BackupWriter, Summary), Failure> {
 /// their own pace, so another node may have other files.
 async fn choose_node(
     profile: &ClientProfile,
-    origin: Option<Origin>,
+    origin: Option<&Origin>,
 ) -> Result<(Admin, admin::StatusResponse), Failure> {
     if let Some(origin) = origin {
         for address in profile.addresses.chunks(1) {
@@ -294,11 +345,7 @@ async fn receive(
 ) -> Result<u64, Failure> {
     let mut progress = Progress::new("backing up", writer.missing_bytes());
     let mut sent_bytes = 0;
-    while let Some(part) = next(parts).await? {
-        let chunk = match part {
-            Part::Chunk(chunk) => chunk,
-            Part::Head(_) => return Err(Failure::failed("the node sent two lists of files")),
-        };
+    while let Some(chunk) = next_chunk(parts, CURE).await? {
         writer
             .write(&chunk.name, chunk.offset, &chunk.bytes)
             .map_err(Failure::failed)?;
@@ -322,19 +369,40 @@ async fn take_mark(leader: &mut Admin) -> Result<u64, Failure> {
     }
 }
 
+/// Returns the list of the files, and the stream of their bytes.
 async fn begin(
     near: Admin,
     request: admin::BackupRequest,
-) -> Result<Streaming<admin::BackupPart>, Failure> {
+    cure: &str,
+) -> Result<(admin::BackupHead, Manifest, Streaming<admin::BackupPart>), Failure> {
     let mut near = near.client.max_decoding_message_size(MESSAGE_BYTES);
-    match timeout(BEGIN_LIMIT, near.backup(request)).await {
-        Ok(Ok(answer)) => Ok(answer.into_inner()),
-        Ok(Err(status)) => Err(Failure::failed(status.message())),
-        Err(_) => Err(Failure::failed("the node does not answer")),
+    let mut parts = match timeout(BEGIN_LIMIT, near.backup(request)).await {
+        Ok(Ok(answer)) => answer.into_inner(),
+        Ok(Err(status)) => return Err(Failure::failed(status.message())),
+        Err(_) => return Err(Failure::failed("the node does not answer")),
+    };
+    let Some(Part::Head(head)) = next(&mut parts, cure).await? else {
+        return Err(Failure::failed("the node sent no list of files"));
+    };
+    let manifest = Manifest::decode(&head.manifest).map_err(Failure::failed)?;
+    Ok((head, manifest, parts))
+}
+
+async fn next_chunk(
+    parts: &mut Streaming<admin::BackupPart>,
+    cure: &str,
+) -> Result<Option<admin::BackupChunk>, Failure> {
+    match next(parts, cure).await? {
+        Some(Part::Chunk(chunk)) => Ok(Some(chunk)),
+        Some(Part::Head(_)) => Err(Failure::failed("the node sent two lists of files")),
+        None => Ok(None),
     }
 }
 
-async fn next(parts: &mut Streaming<admin::BackupPart>) -> Result<Option<Part>, Failure> {
+async fn next(
+    parts: &mut Streaming<admin::BackupPart>,
+    cure: &str,
+) -> Result<Option<Part>, Failure> {
     match timeout(IDLE_LIMIT, parts.message()).await {
         Ok(Ok(Some(admin::BackupPart { part: Some(part) }))) => Ok(Some(part)),
         Ok(Ok(Some(admin::BackupPart { part: None }))) => Err(Failure::failed(
@@ -342,24 +410,22 @@ async fn next(parts: &mut Streaming<admin::BackupPart>) -> Result<Option<Part>, 
         )),
         Ok(Ok(None)) => Ok(None),
         Ok(Err(status)) => Err(Failure::failed(format!(
-            "the new backup is incomplete and cannot be restored: {}; continue it with --update",
+            "the new backup is incomplete and cannot be restored: {}; {cure}",
             status.message()
         ))),
-        Err(_) => Err(Failure::failed(
-            "the node stopped sending; the new backup is incomplete and cannot be restored; \
-             continue it with --update",
-        )),
+        Err(_) => Err(Failure::failed(format!(
+            "the node stopped sending; the new backup is incomplete and cannot be restored; {cure}"
+        ))),
     }
 }
 
-fn report(summary: &Summary, out: &Path, output: Output) -> Result<(), Failure> {
+fn report(summary: &Summary, out: &dyn std::fmt::Display, output: Output) -> Result<(), Failure> {
     let json = serde_json::to_string(summary).map_err(Failure::failed)?;
     match output {
         Output::Json => say(&json),
         Output::Text => say(&format!(
-            "backed up cluster {} to {}: {} files, {} bytes, everything up to log entry {}; {} bytes were sent",
+            "backed up cluster {} to {out}: {} files, {} bytes, everything up to log entry {}; {} bytes were sent",
             summary.cluster_id,
-            out.display(),
             summary.files,
             summary.bytes,
             summary.index,

@@ -4,6 +4,7 @@ use crate::cli::Failure;
 use std::fs::{self, File};
 use std::io::{self, Write};
 use std::path::Path;
+use steadfast_proto::internal::admin::v1::BackupHead;
 use steadfast_sdk::client::ConnectOptions;
 
 /// Written before the first state file, so an interrupted backup has it too.
@@ -19,6 +20,8 @@ pub(super) struct Origin {
     /// Older programs did not note this.
     #[serde(default)]
     pub(super) access: Access,
+    /// The command's clock before the mark. The backup needs the packs that were in use since then.
+    pub(super) begun_unix_ms: Option<i64>,
 }
 
 /// How the command reached that node. A restore infers the cluster's protection from it.
@@ -46,6 +49,15 @@ pub(crate) fn access_of(backup: &Path) -> Access {
 }
 
 impl Origin {
+    pub(super) fn of(head: &BackupHead, access: Access, begun_unix_ms: i64) -> Self {
+        Self {
+            cluster_id: head.cluster_id.clone(),
+            node_id: head.node_id,
+            access,
+            begun_unix_ms: Some(begun_unix_ms),
+        }
+    }
+
     /// Reads the origin of a folder. The backups of older programs name it only in their summary.
     pub(super) fn read(out: &Path) -> Option<Self> {
         let read = |name: &str| serde_json::from_slice(&fs::read(out.join(name)).ok()?).ok();

@@ -1,7 +1,8 @@
 //! A series of backups: a folder for each, named by its time. A new backup shares the files that
 //! have not changed with the one before, by hard links.
 
-use super::origin::{ORIGIN, Origin};
+use super::hold::Hold;
+use super::origin::{ORIGIN, Origin, replace_file};
 use crate::cli::Failure;
 use std::collections::BTreeSet;
 use std::fs::{self, DirBuilder, File};
@@ -16,7 +17,9 @@ use steadfast_storage::state::Backup;
 /// The folder of a backup that is being written or deleted.
 const INCOMPLETE: &str = "incomplete";
 const LOCK: &str = "SERIES.lock";
-const DAY_SECONDS: i64 = 24 * 3_600;
+/// The file with the name of the series' hold on packs.
+const ID: &str = "SERIES.id";
+pub(super) const DAY_SECONDS: i64 = 24 * 3_600;
 
 /// Which backups of a series stay.
 #[derive(Debug, Clone, Copy, clap::Args)]
@@ -45,20 +48,29 @@ pub(super) struct Keep {
 }
 
 impl Keep {
-    /// Returns the times that stay. Only days and weeks that have a backup count.
+    pub(super) fn last(self) -> usize {
+        self.keep_last.into()
+    }
+
+    /// Returns the times that stay.
     fn of(self, times: &BTreeSet<i64>) -> BTreeSet<i64> {
+        self.among(times, |time| time)
+    }
+
+    /// Returns the backups that stay. Only days and weeks that have a backup count.
+    pub(super) fn among<T: Copy + Ord>(self, all: &BTreeSet<T>, time: fn(T) -> i64) -> BTreeSet<T> {
         let newest_of_each = |count: u16, period: fn(i64) -> i64| {
             let mut seen = BTreeSet::new();
-            let newest = times
+            let newest = all
                 .iter()
                 .rev()
-                .filter(move |time| seen.insert(period(**time)));
+                .filter(move |backup| seen.insert(period(time(**backup))));
             newest.take(count.into()).copied()
         };
         // 1970 began on a Thursday, and a week begins on Monday.
         let weekly = newest_of_each(self.keep_weekly, |time| (time / DAY_SECONDS + 3) / 7);
         let daily = newest_of_each(self.keep_daily, |time| time / DAY_SECONDS);
-        let last = newest_of_each(self.keep_last, |time| time);
+        let last = all.iter().rev().take(self.last()).copied();
         last.chain(daily).chain(weekly).collect()
     }
 }
@@ -129,6 +141,30 @@ impl Series {
         Ok(done)
     }
 
+    /// Two machines may have a series at the same path, so the hold has a random name.
+    pub(super) fn hold(&self) -> Result<Hold, Failure> {
+        let read = fs::read_to_string(self.dir.join(ID)).unwrap_or_default();
+        let id = match uuid::Uuid::parse_str(read.trim()) {
+            Ok(id) => id.to_string(),
+            Err(_) => {
+                let id = uuid::Uuid::new_v4().to_string();
+                replace_file(&self.dir, ID, &id)?;
+                id
+            }
+        };
+        Ok(Hold::of_series(&id))
+    }
+
+    /// Returns when the oldest of a cluster's backups began.
+    pub(super) fn begun_unix_ms(&self, cluster_id: &str) -> Result<Option<i64>, Failure> {
+        let begun = self.times(cluster_id)?.into_iter().map(|time| {
+            let noted = Origin::read(&self.dir.join(name(time))).and_then(|it| it.begun_unix_ms);
+            // Older programs noted only the end, in the name.
+            noted.unwrap_or((time - DAY_SECONDS) * 1_000)
+        });
+        Ok(begun.min())
+    }
+
     /// Returns the times of a cluster's backups. All other folders are left alone.
     fn times(&self, cluster_id: &str) -> Result<BTreeSet<i64>, Failure> {
         let entries = fs::read_dir(&self.dir).map_err(|error| failure(&self.dir, error))?;
@@ -180,12 +216,12 @@ fn remove(dir: &Path) -> io::Result<()> {
 }
 
 /// Some file systems refuse a colon.
-fn name(seconds: i64) -> String {
+pub(super) fn name(seconds: i64) -> String {
     let time = prost_types::Timestamp { seconds, nanos: 0 };
     time.to_string().replace(':', "-")
 }
 
-fn time_of(folder: &str) -> Option<i64> {
+pub(super) fn time_of(folder: &str) -> Option<i64> {
     let (day, time) = folder.split_once('T')?;
     let text = format!("{day}T{}", time.replace('-', ":"));
     let seconds = text.parse::<prost_types::Timestamp>().ok()?.seconds;

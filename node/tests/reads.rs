@@ -462,7 +462,7 @@ async fn a_query_that_waits_through_a_start_delay_ends_with_its_workflow() {
 }
 
 #[tokio::test]
-async fn archival_cannot_be_enabled() {
+async fn archival_cannot_be_enabled_without_an_object_store() {
     use steadfast_proto::temporal::enums::v1::ArchivalState;
     let dir = tempfile::tempdir().unwrap();
     let (node, mut client) = start(dir.path(), None).await;

@@ -1,5 +1,6 @@
 //! Rules of namespaces: registration, updates, search attributes.
 
+pub(crate) mod archival;
 pub(crate) mod deletion;
 
 use crate::id::NamespaceNumber;
@@ -100,8 +101,8 @@ pub(crate) fn check_clusters(
     }
 }
 
-/// Encodes a configuration for storage. Archival stays disabled, because this server has no
-/// archive.
+/// Encodes a configuration for storage. Archival stays disabled in it: the namespace has a field
+/// of its own for that.
 pub(crate) fn encode_config(config: &NamespaceConfig) -> Vec<u8> {
     let mut stored = NamespaceConfig {
         workflow_execution_retention_ttl: None,

@@ -9,7 +9,7 @@ use crate::id::{ExecutionKind, NamespaceNumber, RunRef};
 use crate::owner::{AnyOwner, Owner};
 use crate::read::{namespace, visibility};
 use crate::reply::Fault;
-use crate::tables::keys::{activity_prefix, prefix_end};
+use crate::tables::keys::{activity_prefix, pack_holds_key, prefix_end};
 use crate::tables::{
     ActivityState, Changes, Key, Record, Tables, WorkflowTaskPhase, WriteSet, wrong_record,
 };
@@ -29,6 +29,10 @@ pub fn new_cluster(tables: &dyn Tables, cluster_id: &str) -> Result<Changes, Fau
         return Err(Fault::Decode("the state is of no cluster".to_owned()));
     }
     cluster_id.clone_into(&mut set.meta.cluster_id);
+    // The old cluster's backups name none of the objects that the new one may delete.
+    if set.get(&pack_holds_key())?.is_some() {
+        set.delete(pack_holds_key());
+    }
     Ok(set.finish().0)
 }
 

@@ -6,6 +6,7 @@ use super::{
 use crate::id::{NamespaceNumber, uuid_bytes, uuid_text};
 use crate::mutation::delete_namespace;
 use crate::namespace::{self, SYSTEM_NAMESPACE, deletion::has_executions};
+use crate::packs::packs_below;
 use crate::read::namespace::by_id;
 use crate::reply::{Fault, Refusal, Stop};
 use crate::tables::{Import, Namespace, Tables, WriteSet};
@@ -64,6 +65,7 @@ pub(super) fn apply(
     (own.id, own.description, own.owner_email) = (info.id, info.description, info.owner_email);
     own.data = info.data;
     own.data.remove(NOTE_KEY);
+    own.data.remove(crate::hold::NOTE_KEY);
     own.retention = retention;
     own.config = namespace::encode_config(&NamespaceConfig {
         bad_binaries: config.bad_binaries,
@@ -104,7 +106,10 @@ pub(super) fn obstacle(
         id.is_some_and(|id| id != own.id).then(|| {
             format!("{name} is being imported from another source; check --from, or end that import with --abort")
         })
-    } else if own.is_importing() || has_executions(tables, own.number)? {
+    } else if own.is_importing()
+        || has_executions(tables, own.number)?
+        || !packs_below(tables, own.number, u64::MAX, 1)?.is_empty()
+    {
         let was_moved = find(tables, own.number)?.is_some_and(|import| !import.source.is_empty());
         let how = if was_moved { "was released, " } else { "" };
         Some(format!(

@@ -36,6 +36,8 @@ impl Handler for RegisterNamespace<'_> {
         new.data.clone_from(&request.data);
         new.retention = retention;
         new.config = namespace::encode_config(&NamespaceConfig::default());
+        let history = request.history_archival_state();
+        namespace::archival::change(set, &mut new, history, request.visibility_archival_state())?;
         namespace::insert(set, new)?;
         Ok(Reply::NamespaceRegistered { id: id.to_owned() })
     }

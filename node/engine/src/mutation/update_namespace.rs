@@ -70,7 +70,7 @@ fn update_info(namespace: &mut Namespace, info: &UpdateNamespaceInfo) -> Result<
 }
 
 fn update_config(
-    set: &WriteSet<'_>,
+    set: &mut WriteSet<'_>,
     namespace: &mut Namespace,
     config: &NamespaceConfig,
 ) -> Result<(), Stop> {
@@ -78,6 +78,8 @@ fn update_config(
         let retention = namespace::parse_retention(set, Some(retention))?;
         crate::retention::change(set, namespace, retention);
     }
+    let history = config.history_archival_state();
+    namespace::archival::change(set, namespace, history, config.visibility_archival_state())?;
     let mut stored = namespace::decode_config(namespace)?;
     if let Some(added) = &config.bad_binaries {
         let binaries = &mut stored.bad_binaries.get_or_insert_default().binaries;

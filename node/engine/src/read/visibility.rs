@@ -1,5 +1,6 @@
 //! The lists of executions: their rows in order, and the filters for them.
 
+mod archived;
 mod attribute;
 mod backward;
 mod closed;

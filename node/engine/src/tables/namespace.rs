@@ -39,6 +39,12 @@ impl Namespace {
     pub fn is_deleted(&self) -> bool {
         self.state == i32::from(NamespaceState::Deleted)
     }
+
+    /// Returns whether closed runs stay in the archive after their retention.
+    #[must_use]
+    pub fn archives(&self) -> bool {
+        self.added.archival.is_some_and(|archival| archival.history)
+    }
 }
 
 /// Fields of a namespace that came after the first release. Tags must never be reused.
@@ -49,6 +55,18 @@ pub struct NamespaceFields {
     pub earlier_retentions: Vec<EarlierRetention>,
     #[prost(enumeration = "ImportState", tag = "2")]
     pub import: i32,
+    /// Set once archival has been enabled, because the archive outlasts the setting.
+    #[prost(message, optional, tag = "3")]
+    pub archival: Option<Archival>,
+}
+
+/// Which of Temporal's two states of archival are enabled.
+#[derive(Clone, Copy, PartialEq, Eq, prost::Message)]
+pub struct Archival {
+    #[prost(bool, tag = "1")]
+    pub history: bool,
+    #[prost(bool, tag = "2")]
+    pub visibility: bool,
 }
 
 /// A retention that another one has replaced.

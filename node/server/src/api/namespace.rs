@@ -3,17 +3,18 @@
 use super::page::Entries;
 use super::status::{convert_fault, invalid, namespace_not_found};
 use super::token;
-use super::{Api, RequiredState};
+use super::{Api, RequiredState, archive};
+use crate::packs::store_url;
 use crate::readers::Lane;
 use crate::shard::Class;
 use prost::Message;
 use steadfast_engine::id::NamespaceNumber;
-use steadfast_engine::import;
 use steadfast_engine::read::{describe, namespace};
 use steadfast_engine::rules::Rule;
 use steadfast_engine::tables::{Limits, Meta, Namespace};
 use steadfast_engine::{Mutation, Tables};
-use steadfast_proto::temporal::enums::v1::{ArchivalState, NamespaceState, ReplicationState};
+use steadfast_engine::{hold, import};
+use steadfast_proto::temporal::enums::v1::{NamespaceState, ReplicationState};
 use steadfast_proto::temporal::namespace::v1 as namespace_wire;
 use steadfast_proto::temporal::replication::v1 as replication;
 use steadfast_proto::temporal::workflowservice::v1 as wire;
@@ -46,10 +47,15 @@ pub(crate) async fn register_namespace(
             &detail,
         ));
     }
-    refuse_archival([
+    let states = [
         request.history_archival_state(),
         request.visibility_archival_state(),
-    ])?;
+    ];
+    let uris = [
+        &*request.history_archival_uri,
+        &*request.visibility_archival_uri,
+    ];
+    archive::check_settings(api, states, uris)?;
     let id = api.uuid();
     api.propose(
         Class::Fills,
@@ -89,7 +95,7 @@ pub(crate) async fn describe_namespace(
     let found = found
         .map_err(|fault| convert_fault(&fault))?
         .ok_or_else(|| namespace_not_found(&asked))?;
-    description(&view, &found)
+    description(&view, &found, store_url(&api.shard.core))
 }
 
 pub(crate) async fn list_namespaces(
@@ -107,6 +113,7 @@ pub(crate) async fn list_namespaces(
         .namespace_filter
         .is_some_and(|filter| filter.include_deleted);
     let view = api.read().await?;
+    let url = store_url(&api.shard.core).map(str::to_owned);
     let (readers, empty) = (api.shard.readers(), (Entries::new(size), after));
     let read = readers.run(Lane::Short, empty, move |(entries, after), budget| {
         let Some(found) = namespace::page(&view, *after, 1)?.pop() else {
@@ -117,7 +124,7 @@ pub(crate) async fn list_namespaces(
             .as_ref()
             .is_none_or(|caller| caller.sees(&found.name));
         if is_seen && (include_deleted || found.state != i32::from(NamespaceState::Deleted)) {
-            let entry = description(&view, &found);
+            let entry = description(&view, &found, url.as_deref());
             let bytes = entry.as_ref().map_or(0, Message::encoded_len);
             if !entries.add(entry, bytes) {
                 return Ok(true);
@@ -145,17 +152,22 @@ pub(crate) async fn update_namespace(
     let number = api.namespace_number(&request.namespace).await?;
     refuse_replication(&request)?;
     if let Some(config) = &request.config {
-        refuse_archival([
+        let states = [
             config.history_archival_state(),
             config.visibility_archival_state(),
-        ])?;
+        ];
+        let uris = [
+            &*config.history_archival_uri,
+            &*config.visibility_archival_uri,
+        ];
+        archive::check_settings(api, states, uris)?;
     }
     // A shorter retention frees room, and a namespace has a limit of its size.
     api.propose(Class::Drains, Mutation::UpdateNamespace(request.into()))
         .await?;
     let view = api.shard.view();
     let found = by_number(&view, number)?;
-    let described = description(&view, &found)?;
+    let described = description(&view, &found, store_url(&api.shard.core))?;
     Ok(wire::UpdateNamespaceResponse {
         namespace_info: described.namespace_info,
         config: described.config,
@@ -202,16 +214,6 @@ fn refuse_replication(request: &wire::UpdateNamespaceRequest) -> Result<(), Stat
     Ok(())
 }
 
-/// A user who trusted the archive would lose the histories at the end of their retention.
-fn refuse_archival(states: [ArchivalState; 2]) -> Result<(), Status> {
-    if states.contains(&ArchivalState::Enabled) {
-        return Err(invalid(
-            "this server has no archive; leave archival disabled, and choose a longer retention",
-        ));
-    }
-    Ok(())
-}
-
 fn by_number(
     tables: &dyn Tables,
     number: NamespaceNumber,
@@ -231,6 +233,7 @@ fn check_name(name: &str, limits: &Limits) -> Result<(), Status> {
 fn description(
     tables: &dyn Tables,
     described: &Namespace,
+    store_url: Option<&str>,
 ) -> Result<wire::DescribeNamespaceResponse, Status> {
     let limits =
         namespace::limits_in(tables, &described.name).map_err(|fault| convert_fault(&fault))?;
@@ -238,10 +241,14 @@ fn description(
         .map_err(|error| convert_fault(&steadfast_engine::Fault::Decode(error.to_string())))?;
     config.workflow_execution_retention_ttl = Some(described.retention.to_proto());
     config.bad_binaries.get_or_insert_default();
+    archive::describe(described, store_url, &mut config);
     let mut info = describe::namespace_info(described);
     let note = import::read::note(tables, described).map_err(|fault| convert_fault(&fault))?;
     info.data
         .extend(note.map(|note| (import::NOTE_KEY.to_owned(), note)));
+    let held = hold::find(tables).map_err(|fault| convert_fault(&fault))?;
+    info.data
+        .extend(held.map(|_| (hold::NOTE_KEY.to_owned(), hold::TEXT.to_owned())));
     let meta = namespace::meta(tables).map_err(|fault| convert_fault(&fault))?;
     let allows_pause =
         namespace::allows_pause(tables, &described.name).map_err(|fault| convert_fault(&fault))?;

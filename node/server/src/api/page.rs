@@ -7,7 +7,7 @@ pub(super) const PAGE_BYTES_MAX: usize = 4 * 1024 * 1024 - 64 * 1024;
 const FRAME_BYTES: usize = 16;
 
 /// The entries of a page.
-#[derive(Debug)]
+#[derive(Debug, Clone)]
 pub(super) struct Entries<T> {
     pub(super) taken: Vec<T>,
     /// Whether an entry did not fit. The next page begins with it.

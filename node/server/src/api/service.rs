@@ -4,12 +4,12 @@
 
 use super::admin::AdminApi;
 use super::deployment::version;
-use super::import;
+use super::{import, keep_packs};
 use super::rpc::{Kind, Rpc, Service, answered, rpcs};
 use super::unimplemented::{DEPLOYMENTS, VERSION_RULES, VERSION_SETS, denied, namespaced, plain};
 use super::{
-    Api, activity_execution, activity_operations, activity_task, admin, api_key, batch, count,
-    deployment, execution, history, limits, message, namespace, nexus_endpoint, nexus_execution,
+    Api, activity_execution, activity_operations, activity_task, admin, api_key, archive, batch, count,
+    deployment, execution, follow_log, history, hold, limits, message, namespace, nexus_endpoint, nexus_execution,
     nexus_task, operator_service, pause, quarantine, schedule, system, task_queue, task_queue_list,
     test_service, update, update_with_start, visibility, worker, worker_list, workflow_options,
     workflow_task,
@@ -29,6 +29,7 @@ use tonic::{Request, Response, Status};
 /// The messages of the AdminService, and its stream.
 mod own {
     pub(super) use crate::api::BackupStream;
+    pub(super) use crate::api::follow_log::LogStream;
     pub(super) use steadfast_proto::internal::admin::v1::*;
 }
 
@@ -124,7 +125,7 @@ rpcs! { WORKFLOW = Workflow, WorkflowService for Handlers in workflow, answered;
     list_schedules(ListSchedulesRequest) -> ListSchedulesResponse: List, Reader = visibility::list_schedules;
     list_batch_operations(ListBatchOperationsRequest) -> ListBatchOperationsResponse: List, Reader = visibility::list_batch_operations;
     get_search_attributes(GetSearchAttributesRequest) -> GetSearchAttributesResponse: Local, AnyRole = visibility::get_search_attributes;
-    list_archived_workflow_executions(ListArchivedWorkflowExecutionsRequest) -> ListArchivedWorkflowExecutionsResponse: List, Reader = namespaced!(|request| request.page_size < i32::MAX => "Cluster is not configured for visibility archival.");
+    list_archived_workflow_executions(ListArchivedWorkflowExecutionsRequest) -> ListArchivedWorkflowExecutionsResponse: List, Reader = archive::list_archived_workflow_executions;
     describe_deployment(DescribeDeploymentRequest) -> DescribeDeploymentResponse: Read, Reader = namespaced!(DEPLOYMENTS);
     describe_worker_deployment_version(DescribeWorkerDeploymentVersionRequest) -> DescribeWorkerDeploymentVersionResponse: Read, Reader = version::describe_worker_deployment_version;
     list_deployments(ListDeploymentsRequest) -> ListDeploymentsResponse: Read, Reader = namespaced!(DEPLOYMENTS);
@@ -201,9 +202,11 @@ rpcs! { ADMIN = Admin, AdminService for AdminApi in own, Response::new;
     raise_engine_version(RaiseEngineVersionRequest) -> RaiseEngineVersionResponse: Local, SystemAdmin = admin::raise_engine_version;
     take_mark(TakeMarkRequest) -> TakeMarkResponse: Local, SystemAdmin = admin::take_mark;
     backup(BackupRequest) -> BackupStream: Local, SystemAdmin = admin::backup;
+    follow_log(FollowLogRequest) -> LogStream: Local, SystemAdmin = follow_log::follow_log;
     local_history(LocalHistoryRequest) -> LocalHistoryResponse: Local, SystemAdmin = admin::local_history;
     list_quarantined(ListQuarantinedRequest) -> ListQuarantinedResponse: Local, SystemAdmin, QuarantineRelease = quarantine::list_quarantined;
     release_quarantined(ReleaseQuarantinedRequest) -> ReleaseQuarantinedResponse: Local, SystemAdmin, QuarantineRelease = quarantine::release_quarantined;
+    release_hold(ReleaseHoldRequest) -> ReleaseHoldResponse: Local, SystemAdmin = hold::release_hold;
     create_api_key(CreateApiKeyRequest) -> CreateApiKeyResponse: Write, SystemAdmin, ApiKeys = api_key::create_api_key;
     list_api_keys(ListApiKeysRequest) -> ListApiKeysResponse: Read, SystemAdmin = api_key::list_api_keys;
     revoke_api_key(RevokeApiKeyRequest) -> RevokeApiKeyResponse: Write, SystemAdmin, ApiKeys = api_key::revoke_api_key;
@@ -214,6 +217,7 @@ rpcs! { ADMIN = Admin, AdminService for AdminApi in own, Response::new;
     import(ImportRequest) -> ImportResponse: Write, SystemAdmin, Imports = import::import;
     describe_import(DescribeImportRequest) -> DescribeImportResponse: Read, SystemAdmin, Imports = import::describe_import;
     export(ExportRequest) -> ExportResponse: Read, Reader = import::export;
+    keep_packs(KeepPacksRequest) -> KeepPacksResponse: Write, SystemAdmin, Packs = keep_packs::keep_packs;
 }
 
 rpcs! { TEST = Test, TestService for Handlers in test, answered;

@@ -21,6 +21,7 @@ const DIRECT: u8 = 0x21;
 const HISTORY: u8 = 0x31;
 const LIST: u8 = 0x41;
 const SORTED_LIST: u8 = 0x42;
+const ARCHIVE: u8 = 0x43;
 const NAMESPACES: u8 = 0x51;
 const ACTIVITY: u8 = 0x61;
 const ACTIVITY_OF_RUN: u8 = 0x62;
@@ -58,6 +59,13 @@ pub(crate) struct HistoryToken {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct ListToken {
     pub(crate) after: Bytes,
+}
+
+/// Where the next page of the archive begins: below this frame.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct ArchiveToken {
+    pub(crate) pack: u64,
+    pub(crate) frame: u32,
 }
 
 /// Where the next page of task queues begins: after this queue.
@@ -147,6 +155,11 @@ pub(crate) fn list(token: &ListToken) -> Bytes {
 /// Encodes a page token of a sorted list: the place of the last row of the page.
 pub(crate) fn sorted_list(last: &SortPosition) -> Bytes {
     encode(SORTED_LIST, last)
+}
+
+/// Encodes a page token of the archive.
+pub(crate) fn archive(token: ArchiveToken) -> Bytes {
+    encode(ARCHIVE, &token)
 }
 
 /// Encodes a page token of ListNamespaces: the last namespace of the page.
@@ -261,6 +274,11 @@ pub(crate) fn read_list(bytes: &[u8]) -> Result<Option<ListToken>, Status> {
 /// Decodes a page token of a sorted list.
 pub(crate) fn read_sorted_list(bytes: &[u8]) -> Result<Option<SortPosition>, Status> {
     read_page(SORTED_LIST, bytes)
+}
+
+/// Decodes a page token of the archive.
+pub(crate) fn read_archive(bytes: &[u8]) -> Result<Option<ArchiveToken>, Status> {
+    read_page(ARCHIVE, bytes)
 }
 
 /// Decodes a page token of ListNamespaces.

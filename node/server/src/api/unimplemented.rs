@@ -1,5 +1,5 @@
-//! The answers of RPCs that are not implemented. Each checks its namespace and its first required
-//! field as Temporal does, then returns an error. The table in `service.rs` calls these macros with
+//! The answers of RPCs that are not implemented. Each checks its namespace as Temporal
+//! does, then returns an error. The table in `service.rs` calls these macros with
 //! the handlers' state, the request and the RPC's name, followed by the arguments of the row.
 
 use super::{Api, RequiredState};
@@ -12,16 +12,8 @@ pub(super) const VERSION_SETS: &str =
 pub(super) const VERSION_RULES: &str =
     "Worker versioning v0.2 (Rules-based, deprecated) is disabled on this namespace.";
 
-/// Answers an RPC for a namespace. A closure finds a missing required field.
+/// Answers an RPC for a namespace.
 macro_rules! namespaced {
-    ($api:expr, $request:expr, $name:expr; |$given:ident| $is_unset:expr => $unset:literal) => {{
-        let $given = &$request;
-        let error = match $is_unset {
-            true => $crate::api::status::invalid($unset),
-            false => plain!($api, $request, $name;),
-        };
-        $crate::api::unimplemented::after_namespace($api, &$request.namespace, error).await
-    }};
     ($api:expr, $request:expr, $name:expr; $($text:expr)?) => {{
         let error = plain!($api, $request, $name; $($text)?);
         $crate::api::unimplemented::after_namespace($api, &$request.namespace, error).await

@@ -43,10 +43,14 @@ struct Listing<'request> {
 
 impl Listing<'_> {
     fn wanted(&self) -> usize {
-        let size = usize::try_from(self.page_size).ok();
-        size.filter(|size| (1..=PAGE_MAX).contains(size))
-            .unwrap_or(PAGE_MAX)
+        page_size(self.page_size)
     }
+}
+
+pub(super) fn page_size(asked: i32) -> usize {
+    let size = usize::try_from(asked).ok();
+    size.filter(|size| (1..=PAGE_MAX).contains(size))
+        .unwrap_or(PAGE_MAX)
 }
 
 /// Reads the `Listing` of a request. Some requests have no query, or another name for the page size.

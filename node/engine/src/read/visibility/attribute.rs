@@ -200,6 +200,10 @@ impl Attribute {
         matches!(self.place, AttributeSource::System(name) if names.contains(&name))
     }
 
+    pub(super) fn is_run_id(&self) -> bool {
+        self.place == AttributeSource::System("RunId")
+    }
+
     pub(super) fn is_start_time(&self) -> bool {
         self.place == AttributeSource::System("StartTime")
     }

@@ -16,6 +16,7 @@ pub(crate) const LOGOUT: &str = "/ui/logout";
 pub(crate) const TASK_QUEUES: &str = "/ui/task-queues";
 pub(crate) const LIMITS: &str = "/ui/limits";
 pub(crate) const WORKFLOWS: &str = "/ui/workflows";
+pub(crate) const ARCHIVE: &str = "/ui/workflows/archive";
 pub(crate) const WORKFLOW: &str = "/ui/workflow";
 pub(crate) const DOWNLOAD: &str = "/ui/workflow/history.json";
 pub(crate) const START: &str = "/ui/start";

@@ -84,6 +84,8 @@ calls! { WorkflowServiceClient in wire:
     list_namespaces(ListNamespacesRequest) -> ListNamespacesResponse;
     describe_namespace(DescribeNamespaceRequest) -> DescribeNamespaceResponse;
     list_workflow_executions(ListWorkflowExecutionsRequest) -> ListWorkflowExecutionsResponse;
+    list_archived_workflow_executions(ListArchivedWorkflowExecutionsRequest)
+        -> ListArchivedWorkflowExecutionsResponse;
     count_workflow_executions(CountWorkflowExecutionsRequest) -> CountWorkflowExecutionsResponse;
     describe_workflow_execution(DescribeWorkflowExecutionRequest)
         -> DescribeWorkflowExecutionResponse;

@@ -114,6 +114,7 @@ pub fn router(stack: Stack, options: Options) -> Router {
         .route(address::TASK_QUEUES, get(task_queues::show))
         .route(address::LIMITS, get(limits::show))
         .route(address::WORKFLOWS, get(workflows::show))
+        .route(address::ARCHIVE, get(workflows::archive::show))
         .route(address::WORKFLOW, get(workflow::show))
         .route(address::DOWNLOAD, get(download::send))
         .route(address::START, get(start::show).post(start::start))

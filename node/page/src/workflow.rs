@@ -17,6 +17,7 @@ mod why;
 
 use crate::frame::{self, View};
 use crate::visit::Visit;
+use crate::workflows::archive;
 use crate::{address, parts, payload, text, time};
 use axum::response::Response;
 use maud::{Markup, html};
@@ -25,7 +26,7 @@ use spans::{Kind, Spans};
 use std::collections::BTreeMap;
 use steadfast_proto::temporal::common::v1::{Payload, WorkflowExecution};
 use steadfast_proto::temporal::history::v1::history_event::Attributes;
-use tonic::Status;
+use tonic::{Code, Status};
 
 const REFRESH_SECONDS: u32 = 2;
 /// Limits the reasons that follow the first.
@@ -39,9 +40,9 @@ const NOTICES: [(&str, &str); 5] = [
 ];
 
 pub(crate) async fn show(visit: Visit) -> Response {
-    let mut run = match Run::describe(&visit).await {
+    let mut run = match find(&visit).await {
         Ok(run) => run,
-        Err(status) => return visit.show_live("Workflow", REFRESH_SECONDS, Err(status)),
+        Err(view) => return visit.show(view.live(REFRESH_SECONDS)),
     };
     let source = history::Source::of(&visit, &run);
     let ((), page) = tokio::join!(run.read_details(&visit), events::read(&visit, &source));
@@ -54,6 +55,26 @@ pub(crate) async fn show(visit: Visit) -> Response {
         .convert(bytes, move || visit.show(view(&visit, &run, &page)))
         .await;
     shown.unwrap_or_else(|status| frame::refusal(&status))
+}
+
+/// Describes the run of the address, or returns a view that says why there is none.
+async fn find(visit: &Visit) -> Result<Run, View> {
+    let failed = |status| View::failed("Workflow", &status);
+    let status = match Run::describe(visit).await {
+        Ok(run) => return Ok(run),
+        Err(status) => status,
+    };
+    // The server asks the archive only for a run ID.
+    let is_unknown = status.code() == Code::NotFound && visit.field("run").is_empty();
+    if !is_unknown || !archive::exists(visit).await {
+        return Err(failed(status));
+    }
+    if let Some(execution) = archive::newest_run(visit).await {
+        return Run::describe_other(visit, execution).await.map_err(failed);
+    }
+    let search = archive::link(visit, "WorkflowId", visit.field("id"), "Search the archive");
+    let body = html! { h1 { "Workflow" } (parts::problem(&status)) p { (search) } };
+    Err(View::new("Workflow", body).with_problem(Some(&status)))
 }
 
 fn view(visit: &Visit, run: &Run, page: &Result<events::Page, Status>) -> View {
@@ -69,7 +90,13 @@ fn view(visit: &Visit, run: &Run, page: &Result<events::Page, Status>) -> View {
         .title #title {
             h1 { (text::whole(&run.execution.workflow_id)) }
             (parts::run_state(run.info.status()))
-            (actions(visit, run))
+            @if run.is_archived { (parts::state(parts::Tone::Neutral, "Archived")) }
+            @else { (actions(visit, run)) }
+        }
+        @if run.is_archived {
+            p.notice #archived {
+                "The retention of this run has ended. It comes from the archive, and can only be read."
+            }
         }
         (parts::notice(visit, &NOTICES))
         @if let Some(first) = reasons.first() {
@@ -201,8 +228,12 @@ fn related(visit: &Visit, run: &Run, spans: &Spans<'_>) -> Markup {
                 a href=(link.clone().with("run", other)) { (label) } " "
             }
             a href=(visit.filter_link("WorkflowId", workflow_id)) { "All runs" } " "
+            @if run.is_archived {
+                (archive::link(visit, "WorkflowId", workflow_id, "Archived runs")) " "
+            }
             @if !run.has_all_events() || spans.values().any(|span| span.kind == Kind::Child) {
-                a href=(visit.filter_link("ParentRunId", run_id)) { "Children" }
+                @if run.is_archived { (archive::link(visit, "ParentRunId", run_id, "Children")) }
+                @else { a href=(visit.filter_link("ParentRunId", run_id)) { "Children" } }
             }
         }
     }

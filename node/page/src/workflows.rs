@@ -1,5 +1,6 @@
 //! The list of workflows, with Temporal's filters and the counts by status.
 
+pub(crate) mod archive;
 mod order;
 
 use crate::api::{Api, SIDE_LIMIT};
@@ -84,10 +85,11 @@ pub(crate) async fn show(visit: Visit) -> Response {
     let side = visit.api.within(SIDE_LIMIT);
     let (filter, written) = order::split(visit.field("query"));
     let namespace = visit.namespace.clone();
-    let (listed, counts, attributes) = tokio::join!(
+    let (listed, counts, attributes, has_archive) = tokio::join!(
         list(&visit),
         count(&side, &visit.namespace, filter),
         side.list_search_attributes(operator::ListSearchAttributesRequest { namespace }),
+        archive::exists(&visit),
     );
     let failed = listed.as_ref().err();
     let has_query = !filter.is_empty() || !written.is_empty();
@@ -95,16 +97,21 @@ pub(crate) async fn show(visit: Visit) -> Response {
     let body = html! {
         .title {
             h1 { "Workflows" }
-            .buttons { a.button href=(visit.link(address::START)) { "Start a workflow" } }
+            .buttons {
+                @if has_archive {
+                    a.button href=(visit.link(address::ARCHIVE).with("query", filter)) { "Archive" }
+                }
+                a.button href=(visit.link(address::START)) { "Start a workflow" }
+            }
         }
-        (filter_form(&visit, bad_filter))
+        (filter_form(&visit, address::WORKFLOWS, bad_filter))
         (help(attributes.ok(), bad_filter.is_some()))
         @match &listed {
             Ok(listed) => {
                 (statuses(&visit, &counts))
                 @if !listed.executions.is_empty() {
                     (parts::table_under("Workflows", &order::headings(&visit), &html! {
-                        @for run in &listed.executions { (row(&visit, run)) }
+                        @for run in &listed.executions { (row(&visit, run, address::WORKFLOWS)) }
                     }))
                 } @else if filter.is_empty() && visit.field("status").is_empty() {
                     p.nothing {
@@ -133,10 +140,10 @@ pub(crate) async fn show(visit: Visit) -> Response {
     visit.show(view.with_problem(failed).live(seconds))
 }
 
-fn filter_form(visit: &Visit, problem: Option<&Status>) -> Markup {
+fn filter_form(visit: &Visit, list: &str, problem: Option<&Status>) -> Markup {
     html! {
         .toolbars #filters {
-            form.toolbar.wide role="search" aria-label="Filter" action=(address::WORKFLOWS) {
+            form.toolbar.wide role="search" aria-label="Filter" action=(list) {
                 input type="hidden" name="namespace" value=(visit.namespace);
                 label for="query" { "Filter" }
                 input #query type="search" name="query" value=(visit.field("query"))
@@ -206,7 +213,7 @@ fn has_problem(run: &WorkflowExecutionInfo) -> bool {
         && attributes.any(|it| it.indexed_fields.contains_key("TemporalReportedProblems"))
 }
 
-fn row(visit: &Visit, run: &WorkflowExecutionInfo) -> Markup {
+fn row(visit: &Visit, run: &WorkflowExecutionInfo, list: &str) -> Markup {
     let execution = run.execution.clone().unwrap_or_default();
     let kind = run.r#type.as_ref().map_or("", |kind| &kind.name);
     let end_ms = time::instant(run.close_time).unwrap_or(visit.now.0);
@@ -225,7 +232,8 @@ fn row(visit: &Visit, run: &WorkflowExecutionInfo) -> Markup {
                 }
             }
             td.name {
-                a.plain href=(visit.filter_link("WorkflowType", kind)) { (text::name(kind)) }
+                @let filter = address::equals("WorkflowType", kind);
+                a.plain href=(visit.link(list).with("query", &filter)) { (text::name(kind)) }
             }
             td.name { (text::name(&run.task_queue)) }
             td.tight { (visit.now.stamp(run.start_time)) }

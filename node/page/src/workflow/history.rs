@@ -45,6 +45,8 @@ pub(super) struct Page {
     pub(super) events: Vec<Encoded>,
     /// Empty after the last page.
     pub(super) next_token: Bytes,
+    /// Only a page with the oldest events first says this.
+    pub(super) is_archived: bool,
 }
 
 /// The history of a run, up to the event that its description counted. So all parts of a page
@@ -79,7 +81,7 @@ impl Source {
         let batches = (events as i64).saturating_mul(self.transitions) / self.last_event_id.max(1);
         let batches = batches.clamp(1, BATCHES_MAX) as i32;
         let (namespace, execution) = (self.namespace.clone(), Some(self.execution.clone()));
-        let (history, next_token) = match order {
+        let (history, next_token, is_archived) = match order {
             Order::OldestFirst => {
                 let request = wire::GetWorkflowExecutionHistoryRequest {
                     namespace,
@@ -89,7 +91,7 @@ impl Source {
                     ..Default::default()
                 };
                 let page = self.api.get_workflow_execution_history(request).await?;
-                (page.history, page.next_page_token)
+                (page.history, page.next_page_token, page.archived)
             }
             Order::NewestFirst => {
                 let request = wire::GetWorkflowExecutionHistoryReverseRequest {
@@ -102,7 +104,7 @@ impl Source {
                     .api
                     .get_workflow_execution_history_reverse(request)
                     .await?;
-                (page.history, page.next_page_token)
+                (page.history, page.next_page_token, false)
             }
         };
         let mut events = Vec::new();
@@ -112,7 +114,11 @@ impl Source {
                 events.push(Encoded { id, bytes });
             }
         }
-        Ok(Page { events, next_token })
+        Ok(Page {
+            events,
+            next_token,
+            is_archived,
+        })
     }
 }
 

@@ -53,6 +53,8 @@ pub(super) struct Run {
     pub(super) started: Option<WorkflowExecutionStartedEventAttributes>,
     /// The newest events, the oldest of them first.
     pub(super) recent: Vec<HistoryEvent>,
+    /// The retention has ended, and only the archive has the run.
+    pub(super) is_archived: bool,
     /// Why `recent` is empty.
     pub(super) history_problem: Option<Status>,
     /// The latest poll of each queue that was read, or `None` for a queue without pollers.
@@ -75,7 +77,7 @@ impl Run {
         Self::describe_other(visit, visit.execution()).await
     }
 
-    async fn describe_other(visit: &Visit, execution: WorkflowExecution) -> Result<Self, Status> {
+    pub(super) async fn describe_other(visit: &Visit, execution: WorkflowExecution) -> Result<Self, Status> {
         let request = wire::DescribeWorkflowExecutionRequest {
             namespace: visit.namespace.clone(),
             execution: Some(execution),
@@ -137,6 +139,7 @@ impl Run {
             self.read_limits(visit),
         );
         self.limits = limits.unwrap_or_default();
+        self.is_archived = first.as_ref().is_ok_and(|page| page.is_archived);
         let first = first.and_then(|page| page.decode(1)).ok();
         let first = first.and_then(|mut events| events.pop()?.attributes);
         if let Some(Attributes::WorkflowExecutionStartedEventAttributes(started)) = first {

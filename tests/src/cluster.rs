@@ -24,6 +24,8 @@ pub struct Cluster {
     /// The output of nodes that were stopped.
     stopped: BTreeMap<u64, Vec<String>>,
     options: Vec<String>,
+    /// Additional environment variables of all nodes.
+    variables: Vec<(String, String)>,
     /// Nodes that joined later, each with the Raft address to join.
     joined: BTreeMap<u64, String>,
     /// Data directories outside of the cluster's folder.
@@ -87,6 +89,7 @@ impl Cluster {
             running: BTreeMap::new(),
             stopped: BTreeMap::new(),
             options,
+            variables: Vec::new(),
             joined: BTreeMap::new(),
             moved: BTreeMap::new(),
             own_options: BTreeMap::new(),
@@ -101,6 +104,7 @@ impl Cluster {
         let mut command = Command::new(program.map_or_else(binary, Ok)?);
         let node = &self.addresses[&id];
         server(&mut command, "test", id, node, &self.data_dir(id))
+            .envs(self.variables.iter().cloned())
             .args(&self.options)
             .args(self.own_options.get(&id).into_iter().flatten());
         let founders = self.nodes().filter(|(id, _)| !self.joined.contains_key(id));
@@ -141,6 +145,11 @@ impl Cluster {
     pub fn set_options(&mut self, id: u64, options: &[&str]) {
         let options = options.iter().map(|option| (*option).to_owned());
         self.own_options.insert(id, options.collect());
+    }
+
+    /// Sets additional environment variables of all nodes. They take effect at the next start.
+    pub fn set_variables(&mut self, variables: Vec<(String, String)>) {
+        self.variables = variables;
     }
 
     /// Sets a node's program. It takes effect at the next start. `None` means the binary under test.

@@ -30,8 +30,12 @@ const CASES_AT_ONCE: usize = 6;
 const FAULTS_MAX: usize = 12;
 /// These RPCs refuse every request.
 const ALWAYS_REFUSED: [&str; 2] = ["AddOrUpdateRemoteCluster", "RemoveRemoteCluster"];
-/// Engine version 2 answers these as Temporal does where pauses are switched off.
-const PAUSES: [&str; 2] = ["PauseWorkflowExecution", "UnpauseWorkflowExecution"];
+/// Engine version 2 answers these as Temporal does where they are switched off.
+const SWITCHED_OFF: [&str; 3] = [
+    "PauseWorkflowExecution",
+    "UnpauseWorkflowExecution",
+    "ListArchivedWorkflowExecutions",
+];
 
 #[tokio::test]
 async fn no_request_harms_the_newest_engine_version() {
@@ -84,6 +88,9 @@ async fn run(seed: u64, engine_version: Option<u32>) {
     let mut nodes = Nodes::start(setting("REQUESTS_NODES", 3), engine_version).await;
     let callers = nodes.callers().await;
     scene::create_shared_namespace(&callers[0]).await.unwrap();
+    if engine_version.is_none() {
+        scene::enable_archival(&callers[0]).await.unwrap();
+    }
     let cases = cases(seed).into_iter().zip(callers.iter().cycle());
     let mut ended = futures::stream::iter(cases)
         .map(|(case, caller)| async move { (case, Box::pin(case.run(caller)).await) })
@@ -118,7 +125,7 @@ async fn run(seed: u64, engine_version: Option<u32>) {
     nodes.assert_sound().await;
 
     tallies.retain(|_, tally| engine_version.is_none() || !tally.needs_newer_engine());
-    tallies.retain(|rpc, _| engine_version.is_none() || !PAUSES.contains(rpc));
+    tallies.retain(|rpc, _| engine_version.is_none() || !SWITCHED_OFF.contains(rpc));
     tallies.retain(|rpc, tally| !ALWAYS_REFUSED.contains(rpc) && !tally.is_mostly_valid());
     assert!(
         tallies.is_empty(),

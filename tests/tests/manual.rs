@@ -3,7 +3,7 @@
 
 mod guarantees;
 mod operator;
-mod pages;
+pub(crate) mod pages;
 mod plan;
 mod terminal;
 

@@ -42,19 +42,25 @@ impl Temporal {
         namespace: &'static str,
         options: &[&str],
     ) -> Option<(Cluster, Self)> {
+        let mut temporal = Self::at("", namespace)?;
+        let cluster = Cluster::start_with(3, options).await.unwrap();
+        temporal.address.clone_from(&cluster.addresses(1).grpc);
+        Some((cluster, temporal))
+    }
+
+    /// Returns `None` if the command is not installed.
+    pub(crate) fn at(address: &str, namespace: &'static str) -> Option<Self> {
         let program = sdk::folder().unwrap().join("temporal/bin/temporal");
         if !program.exists() {
             report_skipped("Temporal's command line: it comes with micromamba, which is missing");
             return None;
         }
-        let cluster = Cluster::start_with(3, options).await.unwrap();
-        let temporal = Self {
+        Some(Self {
             program,
-            address: cluster.addresses(1).grpc.clone(),
+            address: address.to_owned(),
             namespace,
             home: tempfile::tempdir().unwrap(),
-        };
-        Some((cluster, temporal))
+        })
     }
 
     /// Runs a command. Returns its success and its output. Words are separated by

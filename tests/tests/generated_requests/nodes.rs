@@ -32,7 +32,12 @@ impl Nodes {
     /// Without an engine version, the nodes use the newest of their program.
     pub(crate) async fn start(count: u64, engine_version: Option<u32>) -> Self {
         let option = engine_version.map(|version| format!("--test-engine-version={version}"));
-        let cluster = Cluster::new(count, option.as_deref().as_slice()).unwrap();
+        let mut cluster = Cluster::new(count, option.as_deref().as_slice()).unwrap();
+        let folder = cluster.folder().join("store");
+        std::fs::create_dir(&folder).unwrap();
+        // An older program ignores the variable.
+        let store = format!("file://{}", folder.display());
+        cluster.set_variables(vec![("STEADFAST_OBJECT_STORE".to_owned(), store)]);
         let mut nodes = Self {
             cluster,
             has_old_rules: option.is_some(),
@@ -42,8 +47,13 @@ impl Nodes {
             let mut leader = nodes.cluster.admin(nodes.cluster.leader().await?).await?;
             let version = admin::RaiseEngineVersionRequest::default();
             leader.raise_engine_version(version).await.map_err(again)?;
-            for key in SWITCHES {
-                let (key, value) = (key.to_owned(), Some("true".to_owned()));
+            let interval = (!nodes.has_old_rules).then_some(("steadfast.packInterval", "\"1s\""));
+            for (key, value) in SWITCHES
+                .map(|key| (key, "true"))
+                .into_iter()
+                .chain(interval)
+            {
+                let (key, value) = (key.to_owned(), Some(value.to_owned()));
                 let request = admin::SetConfigRequest { key, value };
                 leader.set_config(request).await.map_err(again)?;
             }

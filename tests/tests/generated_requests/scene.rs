@@ -46,6 +46,17 @@ pub(crate) async fn create_shared_namespace(caller: &Caller) -> Result<(), Stop>
     Scene::new(caller, "", 0).create_namespace().await
 }
 
+/// Lets the leader pack each closed run of the shared namespace.
+pub(crate) async fn enable_archival(caller: &Caller) -> Result<(), Stop> {
+    use steadfast_proto::temporal::enums::v1::ArchivalState;
+    let mut update = wire::UpdateNamespaceRequest::default();
+    let config = update.config.get_or_insert_default();
+    config.set_history_archival_state(ArchivalState::Enabled);
+    Scene::new(caller, "", 0)
+        .call("UpdateNamespace", update)
+        .await
+}
+
 impl Scene {
     pub(crate) fn new(caller: &Caller, id: &str, seed: u64) -> Self {
         let names = Names {

@@ -124,8 +124,29 @@ const SHOWN: usize = 5;
 /// Runs all checkers and returns their violations.
 #[must_use]
 pub fn check(evidence: &Evidence) -> Vec<Violation> {
+    check_with(ALL.iter(), evidence)
+}
+
+/// Runs the checkers that read only the archive, which is there even if the final state is not.
+#[must_use]
+pub fn check_archive(evidence: &Evidence) -> Vec<Violation> {
+    let names = [
+        "histories_read_back_equal",
+        "no_closed_run_is_missing_from_the_archive",
+        "a_deleted_payload_is_in_no_object",
+    ];
+    check_with(
+        ALL.iter().filter(|(name, _)| names.contains(name)),
+        evidence,
+    )
+}
+
+fn check_with(
+    checkers: impl Iterator<Item = &'static (&'static str, Check)>,
+    evidence: &Evidence,
+) -> Vec<Violation> {
     let mut violations = Vec::new();
-    for (name, check) in ALL {
+    for (name, check) in checkers {
         let found = check(evidence);
         violations.extend(
             found

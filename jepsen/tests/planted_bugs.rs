@@ -29,10 +29,7 @@ const OF_RULES: &[(Bug, &str)] = &[
         "running_activities_keep_their_limit",
     ),
     (Bug::NotificationIsLost, "each_end_is_notified"),
-];
-/// Seeds with an object store find these.
-const OF_THE_STORE: &[(Bug, &str)] = &[
-    (Bug::HistoryDroppedBeforeUpload, "listed_runs_are_readable"),
+    (Bug::HistoryDroppedBeforeUpload, "histories_read_back_equal"),
     (
         Bug::RetentionIgnoresArchive,
         "no_closed_run_is_missing_from_the_archive",
@@ -42,11 +39,11 @@ const OF_THE_STORE: &[(Bug, &str)] = &[
 /// The number of seeds that are tried for each bug.
 const SEEDS: u64 = 8;
 
-fn simulated(seed: u64, load: Load) -> Verdict {
+fn simulated(seed: u64) -> Verdict {
     simulate(RunOptions {
         seed,
         lasts: Duration::from_secs(8),
-        load,
+        load: Load::Drawn,
         recording: Recording::Off,
     })
 }
@@ -54,28 +51,20 @@ fn simulated(seed: u64, load: Load) -> Verdict {
 /// One test for all bugs, because a planted bug affects the whole process.
 #[test]
 fn planted_bugs_are_found_and_without_them_their_seeds_pass() {
-    let by_any = SOON.iter().map(|bug| (*bug, None, Load::Drawn));
-    let by_one = |bugs: &'static [(Bug, &'static str)], load| {
-        bugs.iter()
-            .map(move |(bug, checker)| (*bug, Some(*checker), load))
-    };
-    let by_one = by_one(OF_RULES, Load::Drawn).chain(by_one(OF_THE_STORE, Load::Storing));
+    let by_any = SOON.iter().map(|bug| (*bug, None));
+    let by_one = OF_RULES.iter().map(|(bug, checker)| (*bug, Some(*checker)));
     let mut seeds = BTreeSet::new();
-    for (bug, checker, load) in by_any.chain(by_one) {
+    for (bug, checker) in by_any.chain(by_one) {
         assert_eq!(plant(Some(bug)), Ok(()), "the bugs are in builds of tests");
         let counts = |it: &Violation| checker.is_none_or(|checker| it.checker == checker);
-        let found = (1..=SEEDS).find(|seed| simulated(*seed, load).violations.iter().any(counts));
+        let found = (1..=SEEDS).find(|seed| simulated(*seed).violations.iter().any(counts));
         assert_eq!(plant(None), Ok(()));
         let Some(seed) = found else {
             panic!("{} is not found by {SEEDS} seeds", bug.name());
         };
-        seeds.insert((seed, load));
+        seeds.insert(seed);
     }
-    for (seed, load) in seeds {
-        assert_eq!(
-            simulated(seed, load).violations,
-            [],
-            "seed {seed} without a bug"
-        );
+    for seed in seeds {
+        assert_eq!(simulated(seed).violations, [], "seed {seed} without a bug");
     }
 }

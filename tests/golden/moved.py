@@ -43,7 +43,7 @@ RUN_ID, HISTORY, MOVED = 2, 3, 4
 del sys.argv[0]
 RUNNER = Path(sys.argv[0]).resolve()
 channel = grpc.insecure_channel(sys.argv[sys.argv.index("--address") + 1], [("grpc.max_receive_message_length", -1)])
-local_history: grpc.UnaryUnaryMultiCallable[bytes, bytes] = channel.unary_unary(
+local_history: "grpc.UnaryUnaryMultiCallable[bytes, bytes]" = channel.unary_unary(
     "/steadfast.admin.v1.AdminService/LocalHistory"
 )
 counted: set[bytes] = set()

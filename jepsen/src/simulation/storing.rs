@@ -1,5 +1,6 @@
 //! The part of a seed that has an object store: its client, and the evidence at the end.
 
+use super::Met;
 use super::nemesis::Nemesis;
 use super::store::{Condition, FailingStore};
 use crate::archive::{Archive, ClosedRun, Objects, secrets_in};
@@ -38,7 +39,8 @@ impl Storing {
     }
 
     /// Stops the store when the other faults end, because all workflows must finish without it.
-    pub(super) fn stop_store(&self) {
+    pub(super) fn stop_store(&self, met: &mut Met) {
+        met.extend(self.store.met());
         self.end.cancel();
         self.store.stay(Condition::Down);
     }
@@ -52,7 +54,6 @@ impl Storing {
         evidence: &mut Evidence,
     ) -> Result<(), Violation> {
         self.store.stay(Condition::Healthy);
-        nemesis.met.extend(self.store.met());
         so_far?;
         let archive = tokio::select! {
             biased;

@@ -36,7 +36,7 @@ const STORES_EVERY: u64 = 7;
 const STORES_FROM: u64 = 2;
 
 /// How many requests clients send.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Load {
     /// The seed draws the load.
     Drawn,
@@ -148,7 +148,7 @@ async fn simulate_seed(options: RunOptions, trace: Trace, looks: Arc<AtomicU64>)
             violations.extend(checkers::check(&evidence));
             violations
         }
-        Err(violation) => vec![violation],
+        Err(violation) => [vec![violation], checkers::check_archive(&evidence)].concat(),
     };
     let operations = &evidence.journal.operations;
     let of_clients = operations.iter().filter(|it| it.asked.is_of_client());
@@ -217,7 +217,9 @@ async fn collect_evidence(
         clients.extend(workload::automate(&caller, receiver, until));
     }
     let mut result = nemesis.run(until).await;
-    storing.iter().for_each(Storing::stop_store);
+    if let Some(storing) = &storing {
+        storing.stop_store(&mut nemesis.met);
+    }
     if result.is_ok() {
         result = check_liveness(&mut nemesis, &caller, clients).await;
     }

@@ -140,8 +140,8 @@ async fn plain(
     for suite in suites {
         let began = Instant::now();
         say(&format!("{} ...", suite.name));
-        let names = suite.names(&args.filter).await?;
-        let (excepted, expected): (Vec<_>, Vec<_>) = draw_names(names, args.draw, args.seed)
+        let (excepted, expected): (Vec<_>, Vec<_>) = chosen_names(args, suite)
+            .await?
             .into_iter()
             .partition(|name| later.contains(name) || gaps.contains(name));
         let mut found = suite.play(&address, &expected, moving.as_ref()).await?;
@@ -171,6 +171,15 @@ async fn plain(
         }
     }
     Ok(moving.as_ref().is_none_or(have_moved) && verdict.unexpected.is_empty())
+}
+
+async fn chosen_names(args: &Golden, suite: &Suite) -> Result<Vec<String>, Error> {
+    let mut names = draw_names(suite.names(&args.filter).await?, args.draw, args.seed);
+    if args.moved.is_some() {
+        let different = Exceptions::read(&args.lists.join("object_store.txt"))?;
+        names.retain(|name| !different.contains(name));
+    }
+    Ok(names)
 }
 
 /// Returns whether most closed runs had moved when they were read. Otherwise the run proves little.

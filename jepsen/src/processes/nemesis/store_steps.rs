@@ -65,6 +65,8 @@ impl Nemesis {
             Victim::Leader => {
                 self.kill_these(self.leader())?;
                 store.relay.set(Gate::Open);
+                // A node that returned at once would lead again, and no other would take the step over.
+                self.wait_for_leader().await?;
                 self.mend().await?;
                 "kill-leader"
             }

@@ -141,7 +141,7 @@ fn real_faults() -> [Step; 7] {
         run("lost majority", majority),
         run(
             "lost cluster",
-            "--object-store --nemesis kill-leader --time-limit 10",
+            "--object-store --nemesis kill-leader --time-limit 20",
         ),
     ]
 }

@@ -91,7 +91,8 @@ fn request(name: &str, input: &MessageDescriptor, namespace: &str) -> Bytes {
         return Bytes::from_static(b"\x08\x63");
     }
     let mut message = DynamicMessage::new(input.clone());
-    for field in ["namespace", "namespace_id"] {
+    // FollowLog for another cluster ends at once. Its stream would last for minutes.
+    for field in ["namespace", "namespace_id", "cluster_id"] {
         let value = Value::String(namespace.to_owned());
         message.try_set_field_by_name(field, value).ok();
     }

@@ -77,7 +77,10 @@ impl Run {
         Self::describe_other(visit, visit.execution()).await
     }
 
-    pub(super) async fn describe_other(visit: &Visit, execution: WorkflowExecution) -> Result<Self, Status> {
+    pub(super) async fn describe_other(
+        visit: &Visit,
+        execution: WorkflowExecution,
+    ) -> Result<Self, Status> {
         let request = wire::DescribeWorkflowExecutionRequest {
             namespace: visit.namespace.clone(),
             execution: Some(execution),

@@ -10,6 +10,7 @@ use super::headed_key::{HeadedKey, Sought};
 use super::record::{Key, key_after};
 use equivalent::Comparable;
 use parking_lot::{Mutex, MutexGuard};
+use std::collections::VecDeque;
 use std::ops::Range;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -22,8 +23,11 @@ const LEARNED_MAX: usize = 16;
 
 /// Disjoint ranges without a live record in any layer, in order. Each has its first key and its
 /// end, which is exclusive. Cheap to clone. A view has the gaps of its position.
+///
+/// Each retention adds a gap in the middle, and tasks change those near both ends. A deque moves only
+/// the shorter side.
 #[derive(Debug, Clone, Default)]
-pub(crate) struct Gaps(Arc<Vec<(HeadedKey, Key)>>);
+pub(crate) struct Gaps(Arc<VecDeque<(HeadedKey, Key)>>);
 
 impl Gaps {
     /// Returns the place and the end of the last gap that begins at or before this key.
@@ -69,7 +73,7 @@ impl Gaps {
         }
         // Merges all gaps that overlap or touch, because none of them has a live record.
         let after = self.last_from(&to).map_or(0, |(at, _)| at + 1);
-        let before = self.0[..after].iter().rposition(|(_, end)| *end < from);
+        let before = self.0.range(..after).rposition(|(_, end)| *end < from);
         let merged = before.map_or(0, |at| at + 1)..after;
         if !merged.is_empty() {
             from = from.min(self.0[merged.start].0.bytes.clone());
@@ -81,9 +85,12 @@ impl Gaps {
     fn replace(&mut self, old: Range<usize>, new: impl Iterator<Item = (HeadedKey, Key)>) {
         let gaps = Arc::make_mut(&mut self.0);
         let first = old.start;
-        gaps.splice(old, new);
+        gaps.drain(old);
+        for (at, gap) in (first..).zip(new) {
+            gaps.insert(at, gap);
+        }
         if gaps.len() > GAPS_MAX {
-            *gaps = vec![gaps.swap_remove(first)];
+            *gaps = gaps.swap_remove_back(first).into_iter().collect();
         }
     }
 

@@ -1,5 +1,7 @@
 //! Lists the limits of running work with their counts, for the admin API and for the metrics.
 
+use super::work_metrics::BACKLOG_MAX;
+pub(crate) use super::work_metrics::COUNTED_TASKS_MAX;
 use super::{Core, View};
 use crate::telemetry::{LABELS_MAX, Page};
 use steadfast_engine::Fault;
@@ -8,9 +10,6 @@ use steadfast_engine::places::read::{activity_limits, running_activities, workfl
 use steadfast_engine::read::{namespace, queue};
 use steadfast_proto::internal::admin::v1 as wire;
 
-/// Limits the waiting activities that one answer counts in all queues, and in one queue.
-pub(crate) const COUNTED_TASKS_MAX: usize = 50_000;
-const BACKLOG_MAX: usize = 10_000;
 /// Limits the namespaces that the metrics read.
 const NAMESPACES_MAX: usize = 10_000;
 

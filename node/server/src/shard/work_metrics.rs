@@ -12,9 +12,9 @@ use steadfast_engine::tables::keys::{prefix_end, queue_of_key, queue_prefix, que
 use steadfast_engine::{Fault, Record, Tables, Timestamp};
 
 /// Limits the tasks that one page counts. Each queue gets an equal share.
-const COUNTED_TASKS_MAX: usize = 50_000;
+pub(crate) const COUNTED_TASKS_MAX: usize = 50_000;
 /// Limits the count of one queue, as in DescribeTaskQueue.
-const BACKLOG_MAX: usize = 10_000;
+pub(super) const BACKLOG_MAX: usize = 10_000;
 
 impl Core {
     /// Counts a poll, with the time that its task has waited. An empty poll has none.

@@ -27,7 +27,7 @@ mod tidying;
 pub use crate::tables::{FrameSet, Pack, PackFile, PackHold};
 pub(crate) use erasing::drop_namespace;
 pub use frame::Frame;
-pub use objects::{HOLDS_MAX, Retired, deletable, holds, is_named};
+pub use objects::{HOLDS_MAX, Retired, deletable, holds, is_named, sample_in_use};
 pub use overlay::Overlay;
 pub(crate) use queue::{queue_closed, queue_imported};
 pub(crate) use read::state;

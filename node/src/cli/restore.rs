@@ -250,6 +250,7 @@ fn print_result(
             "valid_api_keys": protection.key_ids(),
             "until": until,
             "held": outcome.is_held,
+            "needs_object_store": outcome.has_packs,
         });
         return say(&json.to_string());
     }
@@ -274,6 +275,11 @@ fn print_result(
     }
     if outcome.is_held {
         say(hold::TEXT);
+    }
+    if outcome.has_packs {
+        say(
+            "closed histories are in the old cluster's object store; start each node with that --object-store",
+        );
     }
     protection.advice().iter().for_each(|line| say(line));
     say("copy each data directory to its machine, then start the nodes:");

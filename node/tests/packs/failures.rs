@@ -118,6 +118,24 @@ async fn a_damaged_or_missing_object_is_data_loss_for_its_runs_alone() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_store_without_the_packs_of_the_cluster_gets_no_new_one() {
+    let cluster = Cluster::start(sizes()).await;
+    cluster.run("old", 100).await;
+    cluster.move_until("old").await;
+    let store = &cluster.store.inner;
+    let (name, _) = store.objects().pop_first().unwrap();
+    store.delete(&name).await.unwrap();
+
+    cluster.run("new", 100).await;
+    until("a backlog", async || cluster.metric(BACKLOG) >= 20).await;
+    assert!(store.objects().is_empty() && !cluster.is_moved("new"));
+
+    store.put(&name, "".into()).await.unwrap();
+    until("the move", async || cluster.is_moved("new")).await;
+    cluster.history("new").await.unwrap();
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_pack_ends_with_the_run_that_fills_it() {
     let pack_bytes = 25_000;
     let cluster = Cluster::start(PackSizes {

@@ -16,6 +16,9 @@ const HOLD_DAYS_MAX: i64 = 400;
 /// Limits how long a retired object stays for the reads that are under way.
 const READ_TIME_MAX: Span = Span::seconds(60);
 
+/// Limits the records from which a sample is taken.
+const SAMPLED_MAX: usize = 1_024;
+
 /// An object that nothing needs any more.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Retired {
@@ -42,6 +45,19 @@ fn find(tables: &dyn Tables, name: &str) -> Result<Option<PackObject>, Fault> {
 /// Returns whether an object is in use or retired.
 pub fn is_named(tables: &dyn Tables, object: &str) -> Result<bool, Fault> {
     Ok(find(tables, object)?.is_some())
+}
+
+/// Returns the names of up to `limit` objects that are in use, from different packs and namespaces.
+pub fn sample_in_use(tables: &dyn Tables, limit: usize) -> Result<Vec<String>, Fault> {
+    let prefix = keys::pack_object_key("");
+    let mut names = Vec::new();
+    // Retired objects gather at the start of each namespace.
+    for (_, record) in tables.scan(&prefix, &keys::prefix_end(&prefix), SAMPLED_MAX, true)? {
+        let object = of_record(&record)?;
+        names.extend(object.retired_at.is_none().then(|| object.name.clone()));
+    }
+    let step = names.len().div_ceil(limit).max(1);
+    Ok(names.into_iter().step_by(step).collect())
 }
 
 /// Notes a new object. A name serves once, because its retirement would delete it under a second user.

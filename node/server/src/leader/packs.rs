@@ -3,6 +3,7 @@
 //! One loop looks for work, and does what needs no store. Another does one job with the store after
 //! the other, so that at most one pack is in memory. No workflow waits for either.
 
+mod check;
 mod delete;
 mod survey;
 mod write;
@@ -135,6 +136,8 @@ struct Jobs<'a> {
     /// Objects that this office may have written, and that no mutation may have named.
     doubtful: Vec<String>,
     sweep: delete::Sweep,
+    /// The store has shown this office one of the cluster's packs.
+    has_found_pack: bool,
 }
 
 async fn use_store(core: &Core, office: &Office) {
@@ -151,6 +154,7 @@ async fn use_store(core: &Core, office: &Office) {
         attached,
         doubtful: Vec::new(),
         sweep: delete::Sweep::new(attached.sizes.sweep_every),
+        has_found_pack: false,
     };
     // A store that refuses one kind of request must not stop the other kinds.
     let [mut writes, mut rewrites, mut deletes, mut sweeps] = <[Backoff; 4]>::default();

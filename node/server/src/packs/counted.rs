@@ -72,7 +72,7 @@ impl Counted {
         Self { store, requests }
     }
 
-    pub(super) fn url(&self) -> &str {
+    pub(crate) fn url(&self) -> &str {
         self.store.url()
     }
 
@@ -82,7 +82,7 @@ impl Counted {
         self.requests.put.count(answer, |()| bytes).await
     }
 
-    pub(super) async fn get(
+    pub(crate) async fn get(
         &self,
         name: &str,
         range: Range<u64>,

@@ -27,6 +27,8 @@ pub struct Outcome {
     pub keys: Vec<StoredApiKey>,
     /// A backup of a held cluster stays held.
     pub is_held: bool,
+    /// The state points to packs in an object store.
+    pub has_packs: bool,
 }
 
 /// As [`super::restore`], but first applies `log`. It must have no entries, or each entry from the
@@ -39,7 +41,7 @@ pub fn restore_with_log(
 ) -> Result<Outcome, Box<dyn Error>> {
     let (disk, index) = (&environment.disk, &environment.index);
     let engine_version = options.engine_version;
-    let (mut reached, mut is_held) = (None, false);
+    let (mut reached, mut is_held, mut has_packs) = (None, false, false);
     let change = |state: &mut State| -> Result<(), Box<dyn Error>> {
         let version = namespace::meta(&state.view())?.engine_version;
         check_engine_version(version, engine_version)?;
@@ -54,6 +56,7 @@ pub fn restore_with_log(
             state.store.merge(convert_changes(changes), position);
         }
         is_held = steadfast_engine::hold::find(&state.view())?.is_some();
+        has_packs = !steadfast_engine::packs::sample_in_use(&state.view(), 1)?.is_empty();
         Ok(())
     };
     let (mut restored, keys) =
@@ -63,6 +66,7 @@ pub fn restore_with_log(
         restored,
         keys,
         is_held,
+        has_packs,
     })
 }
 

@@ -104,6 +104,7 @@ impl Jobs<'_> {
         if runs.is_empty() {
             return Ok(Did::Nothing);
         }
+        self.check_store().await?;
         let draft = self.draft(runs).await?;
         for broken in draft.broken.chunks(SLICE_MAX) {
             propose(core, office, PackStep::Postpone(broken.to_vec())).await?;

@@ -29,6 +29,12 @@ pub(crate) struct Configured {
 impl Configured {
     /// The error says which values the key accepts.
     pub(crate) fn set(&mut self, key: PackKey, value: &Value) -> Result<(), &'static str> {
+        // Elsewhere a number means seconds. Here `30`, meant as days, would delete the archive.
+        let has_unit = |span: &Span| {
+            let text = value.as_str().unwrap_or_default();
+            *span == Span::ZERO || text.ends_with(char::is_alphabetic)
+        };
+        let span_of = |value| span_of(value).filter(has_unit);
         // A word lets one namespace turn off what the value for all others turns on.
         let span_or = |word| match value.as_str() == Some(word) {
             true => Some(None),

@@ -201,7 +201,7 @@ fn nothing_fires_before_the_release_and_a_late_timer_fires_after_it() {
 #[test]
 fn the_end_of_a_quarantine_does_not_release_a_held_copy() {
     let mut target = World::copy_of(&waiting());
-    let (run, reason) = (target.newest("main").run.clone(), "a bug".into());
+    let (run, reason) = (target.newest("main").run, "a bug".into());
     let release = Mutation::ReleaseRun(run.clone());
     target
         .call(Mutation::QuarantineRun { run, reason })

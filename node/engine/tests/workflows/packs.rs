@@ -162,6 +162,11 @@ fn the_keys_take_durations_and_their_words() {
     for (key, good, bad) in [
         (LOCAL_RETENTION, [r#""never""#, "0"], [r#""forever""#, "-1"]),
         (ARCHIVE_RETENTION, [r#""forever""#, r#""7d""#], ["0", "{}"]),
+        (
+            ARCHIVE_RETENTION,
+            [r#""30s""#, r#""1h30m""#],
+            ["30", r#""30""#],
+        ),
         (INTERVAL, [r#""10m""#, "0"], [r#""never""#, "true"]),
     ] {
         for value in good {

@@ -9,7 +9,7 @@ use steadfast_objects::{Options, StoreError, check, open};
 
 const CREDENTIALS: &str = "\u{feff}# Saved on Windows\r\n[default]\r\naws_access_key_id=USUAL\r\n\
     aws_secret_access_key=hid#den\r\n\r\n[ prod ] ; ours\r\n  AWS_ACCESS_KEY_ID = PROD # new\r\n\
-    \x20 aws_secret_access_key = hidden\r\n  aws_session_token = TOKEN==\r\n";
+    \x20 aws_secret_access_key: hidden\r\n  aws_session_token = TOKEN==\r\n";
 const CONFIG: &str = "[profile prod]\nregion = eu-west-1\ns3 =\n  region = nested\n\
     [profile role]\nrole_arn = arn\nsource_profile = default\n";
 
@@ -63,6 +63,20 @@ async fn variables_come_first_and_then_the_profile() {
         assert!(answer.contains(expected), "{answer}");
         assert!(!answer.contains("hidden"), "{answer}");
     }
+}
+
+#[test]
+fn a_file_of_profiles_in_utf_16_is_named() {
+    let home = tempfile::tempdir().unwrap();
+    let path = home.path().join("credentials");
+    let units = CREDENTIALS.encode_utf16().flat_map(u16::to_le_bytes);
+    fs::write(&path, Vec::from_iter(units)).unwrap();
+    let options = options(&[("AWS_SHARED_CREDENTIALS_FILE", path.to_str().unwrap())]);
+    let refused = open("s3://bucket", &options).unwrap_err().to_string();
+    assert!(
+        refused.contains("credentials is no text in UTF-8"),
+        "{refused}"
+    );
 }
 
 #[test]

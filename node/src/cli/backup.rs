@@ -1,7 +1,7 @@
 //! `steadfast backup`: copies the state files of a running cluster into a folder or a store.
 
-mod hold;
 mod follow;
+mod hold;
 mod origin;
 mod series;
 pub(super) mod stored;
@@ -12,8 +12,8 @@ pub(super) use series::refuse_series;
 use crate::cli::cluster::{Admin, ask_any, leader_of};
 use crate::cli::remote::RemoteArgs;
 use crate::cli::{Failure, Output, one_thread_runtime, released, say};
-pub(super) use origin::{Access, access_of};
 use hold::Hold;
+pub(super) use origin::{Access, access_of};
 use origin::{Origin, SUMMARY, check_cluster, replace_file};
 use series::Keep;
 use std::collections::BTreeMap;
@@ -67,7 +67,12 @@ pub struct BackupArgs {
 pub(crate) struct MoreArgs {
     /// Add a backup to the series in this folder or store instead, and then delete old ones; a
     /// store is s3://BUCKET/PREFIX, gs://…, az://… or file:///…
-    #[arg(long, env = "STEADFAST_INTO", hide_env_values = true, value_name = "DIR|URL")]
+    #[arg(
+        long,
+        env = "STEADFAST_INTO",
+        hide_env_values = true,
+        value_name = "DIR|URL"
+    )]
     into: Option<PathBuf>,
     #[command(flatten)]
     keep: Keep,
@@ -425,11 +430,7 @@ fn report(summary: &Summary, out: &dyn std::fmt::Display, output: Output) -> Res
         Output::Json => say(&json),
         Output::Text => say(&format!(
             "backed up cluster {} to {out}: {} files, {} bytes, everything up to log entry {}; {} bytes were sent",
-            summary.cluster_id,
-            summary.files,
-            summary.bytes,
-            summary.index,
-            summary.sent_bytes
+            summary.cluster_id, summary.files, summary.bytes, summary.index, summary.sent_bytes
         )),
     }
     Ok(())

@@ -23,7 +23,8 @@ pub enum Format {
 pub fn start(level: &str, format: Format, label: Option<u64>) -> Result<(), String> {
     // Internal messages of libraries do not help operators. openraft logs an orderly stop as an
     // error; the node itself logs real failures.
-    let quiet = "openraft=off,h2=error,hyper=error,tonic=warn,tower=error,sled=error";
+    let quiet =
+        "openraft=off,h2=error,hyper=error,tonic=warn,tower=error,sled=error,object_store=warn";
     let (mistake, given) = (mistyped_level(level), with_server_modules(level));
     let default = mistake.map_or("", |_| "info,");
     let filter = EnvFilter::try_new(format!("{quiet},{default}{given}"))

@@ -216,6 +216,7 @@ async fn a_backup_into_s3_continues_after_the_store_was_killed() -> Result<(), E
         ("s3://bucket/mistyped", "holds no series"),
         ("s3://id:hidden@bucket/prod", "must not contain"),
         ("s3:/bucket/prod", "must begin with s3://"),
+        ("s3//bucket/prod", "must begin with s3://"),
     ] {
         assert_refused(series.run(&["verify-backup", url]).await, expected);
     }

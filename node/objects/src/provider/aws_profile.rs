@@ -25,6 +25,10 @@ impl Profile {
                 continue;
             };
             match std::fs::read(&path) {
+                Ok(text) if text.contains(&0) => {
+                    let path = path.display();
+                    profile.problem = Some(format!("{path} is no text in UTF-8; save it so"));
+                }
                 Ok(text) => is_found |= profile.add(&String::from_utf8_lossy(&text), name),
                 Err(error) if options.get(variable).is_some() => {
                     profile.problem = Some(format!("the file of {variable}: {error}"));
@@ -57,7 +61,7 @@ impl Profile {
                 let section = section.strip_prefix("profile ").unwrap_or(section);
                 is_inside = section.trim().trim_matches('"') == name;
                 (is_found, parent) = (is_found || is_inside, None);
-            } else if let Some((key, value)) = line.split_once('=')
+            } else if let Some((key, value)) = line.split_once(['=', ':'])
                 && is_inside
                 && parent.is_none_or(|parent| depth <= parent)
             {

@@ -67,10 +67,10 @@ impl From<StoreError> for Failure {
     }
 }
 
-/// Returns whether an argument is meant as a URL, even with a missing slash.
+/// Returns whether an argument is meant as a URL, even with a missing slash or colon.
 pub(in crate::cli) fn is_url(place: &Path) -> bool {
     let text = place.to_string_lossy();
-    let schemes = ["s3:", "gs:", "az:", "file:"];
+    let schemes = ["s3:", "gs:", "az:", "file:", "s3//", "gs//", "az//"];
     text.contains("://") || schemes.iter().any(|scheme| text.starts_with(scheme))
 }
 

@@ -3,7 +3,11 @@
 use clap::{Arg, Command};
 use std::collections::BTreeMap;
 
-const DOCUMENTS: [(&str, &str); 5] = [
+const DOCUMENTS: [(&str, &str); 6] = [
+    (
+        "docs/operate/restore-hold.md",
+        include_str!("../../docs/operate/restore-hold.md"),
+    ),
     (
         "docs/operate/members.md",
         include_str!("../../docs/operate/members.md"),

@@ -82,12 +82,22 @@ const NAMED: &[&str] = &[
 
 const BUILDS: &str = "it builds Rust code for minutes";
 const DEPLOYS: &str = "it changes a machine; `cargo xtask check-deploy` checks its files";
+const BUCKET: &str = "it needs a bucket; the tests `backup::store` run it";
+const ARCHIVES: &str = "it needs an object store; the test `object_store::archive` runs it";
 const INSTALLS: &str = "it downloads packages; the test uses those of `cargo xtask sdks`";
 
 /// The first words of commands that cannot run in a test, and the reasons.
 const NOT_RUN: &[(&str, &str)] = &[
     ("cargo install --locked --profile dist", BUILDS),
     ("cargo xtask", BUILDS),
+    (
+        "steadfast backup --follow",
+        "it needs a bucket, and never ends; the tests `follow` run it",
+    ),
+    (
+        "steadfast restore --backup s3://bucket/prod --until",
+        "it needs a series with that time; the tests `follow` run it",
+    ),
     ("cargo run", BUILDS),
     (
         "steadfast cluster config set steadfast.notifications",
@@ -105,9 +115,30 @@ const NOT_RUN: &[(&str, &str)] = &[
         "venv/bin/python tenants.py",
         "`the_python_example_limits_each_tenant` runs it beside its files",
     ),
+    (
+        "temporal operator namespace update --namespace default --history-archival-state",
+        ARCHIVES,
+    ),
+    ("temporal workflow list --archived", ARCHIVES),
+    (
+        "temporal workflow show --workflow-id order-7 --run-id",
+        ARCHIVES,
+    ),
+    (
+        "temporal workflow describe --workflow-id order-7 --run-id",
+        ARCHIVES,
+    ),
+    (
+        "temporal workflow delete --workflow-id order-7 --run-id",
+        ARCHIVES,
+    ),
     ("python3 -m venv venv", INSTALLS),
     ("venv/bin/pip install temporalio", INSTALLS),
     ("npm install", INSTALLS),
+    ("steadfast backup --into s3://bucket/prod", BUCKET),
+    ("steadfast backup --into s3://bucket/secret", BUCKET),
+    ("steadfast verify-backup s3://bucket/prod", BUCKET),
+    ("steadfast restore --backup s3://bucket/prod --out", BUCKET),
     ("npx tsc", "`cargo xtask sdks` has compiled the example"),
     ("docker build", "it needs Docker and the packages"),
     ("docker run", "it needs Docker and the image"),

@@ -75,7 +75,9 @@ pub use outbox::{
     StartChild,
 };
 pub(crate) use pack::Stage;
-pub use pack::{FrameSet, NamespacePacks, Pack, PackFile, PackHold, PackObject, Packing, QueuedRun};
+pub use pack::{
+    FrameSet, NamespacePacks, Pack, PackFile, PackHold, PackObject, Packing, QueuedRun,
+};
 pub use place::{CountedAttempt, Place, PlaceCounts};
 pub use posting::Tag;
 pub use queue::{QueueTask, QueueTaskFields};

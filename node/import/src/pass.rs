@@ -213,7 +213,9 @@ impl<'a> Pass<'a> {
             .as_ref()
             .is_some_and(|config| config.history_archival_state() == ArchivalState::Enabled)
         {
-            self.note("The archive and its settings do not move. Enable archival here if you need it.");
+            self.note(
+                "The archive and its settings do not move. Enable archival here if you need it.",
+            );
         }
         if described.is_global_namespace {
             self.note("The namespace is global. It becomes one of this cluster alone.");

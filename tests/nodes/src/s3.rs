@@ -169,5 +169,7 @@ fn ask(port: u16, request: &str) -> io::Result<String> {
     let request = format!("{request} HTTP/1.0\r\nContent-Length: 0\r\n\r\n");
     stream.write_all(request.as_bytes())?;
     let mut answer = String::new();
-    BufReader::new(stream).read_line(&mut answer).map(|_| answer)
+    BufReader::new(stream)
+        .read_line(&mut answer)
+        .map(|_| answer)
 }

@@ -4,16 +4,16 @@
 
 use super::admin::AdminApi;
 use super::deployment::version;
-use super::{import, keep_packs};
 use super::rpc::{Kind, Rpc, Service, answered, rpcs};
 use super::unimplemented::{DEPLOYMENTS, VERSION_RULES, VERSION_SETS, denied, namespaced, plain};
 use super::{
-    Api, activity_execution, activity_operations, activity_task, admin, api_key, archive, batch, count,
-    deployment, execution, follow_log, history, hold, limits, message, namespace, nexus_endpoint, nexus_execution,
-    nexus_task, operator_service, pause, quarantine, schedule, system, task_queue, task_queue_list,
-    test_service, update, update_with_start, visibility, worker, worker_list, workflow_options,
-    workflow_task,
+    Api, activity_execution, activity_operations, activity_task, admin, api_key, archive, batch,
+    count, deployment, execution, follow_log, history, hold, limits, message, namespace,
+    nexus_endpoint, nexus_execution, nexus_task, operator_service, pause, quarantine, schedule,
+    system, task_queue, task_queue_list, test_service, update, update_with_start, visibility,
+    worker, worker_list, workflow_options, workflow_task,
 };
+use super::{import, keep_packs};
 use crate::access::Right;
 use std::sync::Arc;
 use steadfast_engine::rules::Rule;

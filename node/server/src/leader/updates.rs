@@ -12,8 +12,8 @@ use std::sync::Arc;
 use std::time::Duration;
 use steadfast_engine::effect::UpdateEnd;
 use steadfast_engine::id::{NamespaceNumber, RunRef};
-use steadfast_engine::read::update::{FoundUpdate, find};
 use steadfast_engine::read;
+use steadfast_engine::read::update::{FoundUpdate, find};
 use tokio::sync::Notify;
 use tokio::time::{Instant, timeout_at};
 

@@ -4,8 +4,8 @@ use super::backup::Backups;
 use crate::api::{Admin, AdminError, BackupStream};
 use crate::shard::{RaiseError, Shard, Unavailable};
 use std::time::Duration;
-use steadfast_engine::{hold, quarantine};
 use steadfast_engine::read::namespace;
+use steadfast_engine::{hold, quarantine};
 use steadfast_proto::internal::admin::v1 as wire;
 use steadfast_raft::{MembershipError, Peer, RaftNode};
 

@@ -288,7 +288,9 @@ impl Attempt<'_> {
                 | Err(PackError::Gone | PackError::Lost(_))
                 | Err(PackError::Read(ReadError::Fault(_))) => {}
                 Err(PackError::Unavailable(why)) => return refused("UNAVAILABLE", &why),
-                Err(PackError::Read(ReadError::Full(_) | ReadError::Unavailable(_))) => return None,
+                Err(PackError::Read(ReadError::Full(_) | ReadError::Unavailable(_))) => {
+                    return None;
+                }
             }
         }
         match reply {

@@ -218,10 +218,7 @@ async fn bench(mut args: BenchArgs, more: MoreArgs) -> Result<(), Failure> {
     if more.terminated > 0 {
         return terminated::run(client, &args, more.terminated).await;
     }
-    let dev = match &args.dev_json {
-        Some(path) => Some(DevFile::read(path)?),
-        None => None,
-    };
+    let dev = args.dev_json.as_deref().map(DevFile::read).transpose()?;
     RawClient::connect_with(addresses, &args.namespace, Duration::from_secs(10), options)
         .await
         .map_err(Failure::failed)?;

@@ -64,12 +64,7 @@ impl state::Record for StateRecord {
             Record::Message(message) => 1_024 + message.payload_bytes(),
             Record::Activity(activity) => 1_024 + activity.payload_bytes(),
             Record::Deployment(deployment) => 1_024 + 128 * deployment.build_ids.len(),
-            Record::DeploymentVersion(version) => {
-                let metadata = version.metadata.as_ref().map_or(0, |it| it.encoded_len());
-                let compute = version.compute_config.as_ref();
-                let compute = compute.map_or(0, |it| it.encoded_len());
-                1_024 + 128 * version.queues.len() + metadata + compute
-            }
+            Record::DeploymentVersion(version) => version_weight(version),
             Record::Import(import) => 1_024 + 64 * import.endpoints.len(),
             Record::Visibility(row) => 256 + 3 * row.added.encoded_len(),
             Record::QueueVersions(versions) => 256 * versions.len(),
@@ -124,6 +119,13 @@ impl state::Record for StateRecord {
     fn resident_keys() -> Range<&'static [u8]> {
         SETTINGS
     }
+}
+
+fn version_weight(version: &steadfast_engine::tables::DeploymentVersion) -> usize {
+    let metadata = version.metadata.as_ref().map_or(0, |it| it.encoded_len());
+    let compute = version.compute_config.as_ref();
+    let compute = compute.map_or(0, |it| it.encoded_len());
+    1_024 + 128 * version.queues.len() + metadata + compute
 }
 
 /// Converts a mutation's changes for the store.

@@ -183,8 +183,9 @@ pub(super) fn run_with(args: &BackupArgs, more: &MoreArgs) -> Result<(), Failure
                 let cluster_id = cluster_id()?;
                 let series = StoredSeries::open_to_write(&url, &more.store, &cluster_id);
                 let series = runtime.block_on(series)?;
-                let added = series.add(&profile, args.mib_per_second, more.keep);
+                let added = series.add(&profile, args.mib_per_second);
                 let (backup, summary) = runtime.block_on(added)?;
+                runtime.block_on(series.rotate(backup, more.keep, &profile))?;
                 return report(&summary, &backup.url_in(&series), args.output);
             }
             more.store.refuse_key()?;

@@ -165,9 +165,13 @@ async fn take_backups(
             .ok();
         let mut profile = profile.clone();
         profile.addresses.extend(members.lock().iter().cloned());
-        let added = series.add(&profile, args.mib_per_second, more.keep).await;
+        let added = series.add(&profile, args.mib_per_second).await;
         match added {
             Ok((backup, summary)) => {
+                // Another backup would not help, and each would push an older one out of the series.
+                if let Err(failure) = series.rotate(backup, more.keep, &profile).await {
+                    tracing::warn!("{failure}; the next backup tries again");
+                }
                 pause = RETRY_PAUSES.0;
                 let (id, url) = (series.cluster_id(), backup.url_in(series));
                 let (index, sent) = (summary.index, summary.sent_bytes);

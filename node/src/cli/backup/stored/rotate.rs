@@ -18,7 +18,23 @@ const DELETIONS_MAX: usize = 16;
 const PAGE_NAMES: usize = 1_000;
 
 impl StoredSeries {
-    pub(super) async fn rotate(
+    /// Deletes the backups that do not stay beside a new one.
+    pub(in crate::cli::backup) async fn rotate(
+        &self,
+        new: StoredBackup,
+        keep: Keep,
+        profile: &ClientProfile,
+    ) -> Result<(), Failure> {
+        let deleted = Box::pin(self.delete_old(new, keep, profile)).await;
+        deleted.map_err(|why| {
+            let url = new.url_in(self);
+            Failure::failed(format!(
+                "the backup {url} is complete, but old ones cannot be deleted: {why}"
+            ))
+        })
+    }
+
+    async fn delete_old(
         &self,
         new: StoredBackup,
         keep: Keep,

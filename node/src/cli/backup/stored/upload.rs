@@ -7,7 +7,6 @@ use super::{StoredBackup, StoredSeries};
 use crate::cli::Failure;
 use crate::cli::backup::hold::{self, Hold};
 use crate::cli::backup::origin::{Access, Origin};
-use crate::cli::backup::series::Keep;
 use crate::cli::backup::{Summary, begin, choose_node, next_chunk, take_mark};
 use crate::cli::cluster::leader_of;
 use futures::StreamExt;
@@ -47,24 +46,15 @@ struct Upload<'a> {
 }
 
 impl StoredSeries {
-    /// Adds a backup, and then deletes those that do not stay.
+    /// Adds a backup. [`Self::rotate`] then deletes those that do not stay.
     pub(in crate::cli::backup) async fn add(
         &self,
         profile: &ClientProfile,
         mib_per_second: u64,
-        keep: Keep,
     ) -> Result<(StoredBackup, Summary), Failure> {
         let lease = Lease::take(&self.store, ADDS).await?;
         let copy = Box::pin(self.copy(&lease, profile, mib_per_second));
-        let (backup, summary) = lease.during(copy).await?;
-        let rotated = Box::pin(self.rotate(backup, keep, profile)).await;
-        rotated.map_err(|why| {
-            let url = backup.url_in(self);
-            Failure::failed(format!(
-                "the backup {url} is complete, but old ones cannot be deleted: {why}"
-            ))
-        })?;
-        Ok((backup, summary))
+        lease.during(copy).await
     }
 
     pub(super) fn hold(&self) -> Hold {

@@ -1,4 +1,4 @@
-{{- if .Values.follow.enabled }}
+{{- if (.Values.follow).enabled }}
 {{- $name := printf "%s-follow" (include "steadfast.name" .) }}
 {{- $follow := .Values.follow }}
 {{- if not $follow.into }}

@@ -15,7 +15,7 @@
 {{- if not (has .tls.clientAuth (list "off" "optional" "required")) }}
 {{- fail "tls.clientAuth must be \"off\" (in quotes), optional or required" }}
 {{- end }}
-{{- if and (eq .tls.clientAuth "required") (or .backup.enabled .follow.enabled .serviceMonitor.enabled) (not .tls.clientSecret) }}
+{{- if and (eq .tls.clientAuth "required") (or .backup.enabled (.follow).enabled .serviceMonitor.enabled) (not .tls.clientSecret) }}
 {{- fail "with required client certificates, backups and the ServiceMonitor need tls.clientSecret" }}
 {{- end }}
 {{- end }}

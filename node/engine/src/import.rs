@@ -58,7 +58,8 @@ impl Namespace {
         self.added.import() == ImportState::Held
     }
 
-    pub(crate) fn has_imports(&self) -> bool {
+    /// Returns whether an import has written to the namespace.
+    pub fn has_imports(&self) -> bool {
         self.added.import() != ImportState::None
     }
 

@@ -25,7 +25,7 @@ use std::time::Duration;
 use steadfast_engine::Fault;
 use steadfast_engine::packs::FRAMES_MAX;
 use steadfast_objects::{Store, StoreError};
-use tokio::sync::Notify;
+use tokio::sync::{Notify, Semaphore};
 
 /// The end of a sentence about a setting.
 pub(crate) const NEEDS_STORE: &str =
@@ -136,6 +136,7 @@ pub(crate) struct Attached {
     pub(crate) store: Counted,
     pub(crate) sizes: PackSizes,
     pub(crate) reads: fetch::Reads,
+    recalls: Semaphore,
 }
 
 impl Packs {
@@ -164,6 +165,7 @@ pub fn attach(shard: &Shard, store: Arc<dyn Store>, sizes: PackSizes) {
         store: Counted::new(store, packs.requests.clone()),
         sizes,
         reads: fetch::Reads::new(sizes.cache_bytes),
+        recalls: Semaphore::new(recall::AT_ONCE),
     };
     let is_first = packs.attached.set(attached).is_ok();
     assert!(is_first, "a node has one object store");

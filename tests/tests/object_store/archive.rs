@@ -84,6 +84,7 @@ async fn the_archive_lists_shows_and_deletes_runs_after_their_retention() {
     assert_eq!(again.code(), Code::NotFound);
     assert_eq!(archived(&site, "").await.unwrap(), ["e", "d", "c", "a"]);
     the_manual_works(&site, &temporal).await;
+    a_deletion_removes_each_copy(&site, &temporal).await;
     bucket.comes_to_lose(&secret("b")).await;
     bucket.comes_to_lose(&secret("order-7")).await;
 
@@ -128,6 +129,24 @@ async fn the_manual_works(site: &Site, temporal: &Temporal) {
         );
     }
     assert_eq!(site.refusal(&run).await, Code::NotFound);
+}
+
+/// Imports an archived run from a file, so that the state and the archive both have it.
+async fn a_deletion_removes_each_copy(site: &Site, temporal: &Temporal) {
+    let run = site.close("twice").await;
+    retention_ends(site).await;
+    let file = tempfile::NamedTempFile::new().unwrap();
+    let history = temporal.run(&format!("workflow show {} --output json", named(&run)));
+    std::fs::write(&file, history).unwrap();
+    let path = file.path().to_str().unwrap();
+    temporal.run(&format!("{UPDATE} --retention 1h"));
+    site.run(&["import", "--file", path, "--namespace", site.namespace])
+        .await;
+    site.delete(&run).await.unwrap();
+    assert_eq!(site.refusal(&run).await, Code::NotFound);
+    let listed = archived(site, "WorkflowId = 'twice'").await;
+    assert!(listed.unwrap().is_empty());
+    temporal.run(&format!("{UPDATE} --retention 1s"));
 }
 
 fn enable(temporal: &Temporal, url: &str) {

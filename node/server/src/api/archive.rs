@@ -89,7 +89,12 @@ pub(super) async fn find(
     target: &ExecutionTarget,
     refusal: Status,
 ) -> Result<(Laid, StoredRun), Status> {
-    let Found { pack, frame, range } = locate(api, namespace, target, refusal).await?;
+    if !may_be_archived(target, &refusal) {
+        return Err(refusal);
+    }
+    // The box keeps the futures of calls small that never need the archive.
+    let found = Box::pin(search_packs(api, namespace, target)).await?;
+    let Found { pack, frame, range } = found.ok_or(refusal)?;
     let frame = packs::frame(&api.shard.core, &pack, frame, range).await?;
     let reference = frame.run().run.clone();
     let laid = Laid::new(api.shard.view(), Some(frame));
@@ -97,35 +102,37 @@ pub(super) async fn find(
     Ok((laid, run))
 }
 
-/// As [`find`], but deletes the run.
+/// Deletes a run from the archive. `outcome` is that of its deletion from the state.
 pub(super) async fn delete(
     api: &Api,
     namespace: NamespaceNumber,
     target: &ExecutionTarget,
-    refusal: Status,
+    mut outcome: Result<(), Status>,
 ) -> Result<(), Status> {
-    let found = locate(api, namespace, target, refusal).await?;
-    let step = PackStep::DeleteArchived {
-        namespace,
-        number: found.pack.number,
-        frame: found.frame,
+    let stored = namespace::by_number(&api.shard.view(), namespace).map_err(PackError::from)?;
+    // An archived run can come back from a file, and be archived again.
+    let has_copies = stored.is_some_and(|it| it.has_imports());
+    let may_remain = |outcome: &Result<(), Status>| match outcome {
+        Ok(()) => has_copies && !target.run_id.is_empty(),
+        Err(refusal) => may_be_archived(target, refusal),
     };
-    api.propose_without_reply(Class::Drains, Mutation::Packs(step))
-        .await
+    while may_remain(&outcome)
+        && let Some(found) = Box::pin(search_packs(api, namespace, target)).await?
+    {
+        let step = PackStep::DeleteArchived {
+            namespace,
+            number: found.pack.number,
+            frame: found.frame,
+        };
+        api.propose_without_reply(Class::Drains, Mutation::Packs(step))
+            .await?;
+        outcome = Ok(());
+    }
+    outcome
 }
 
-async fn locate(
-    api: &Api,
-    namespace: NamespaceNumber,
-    target: &ExecutionTarget,
-    refusal: Status,
-) -> Result<Found, Status> {
-    if refusal.code() != Code::NotFound || target.run_id.is_empty() {
-        return Err(refusal);
-    }
-    // The box keeps the futures of calls small that never need the archive.
-    let found = Box::pin(search_packs(api, namespace, target)).await?;
-    found.ok_or(refusal)
+fn may_be_archived(target: &ExecutionTarget, refusal: &Status) -> bool {
+    refusal.code() == Code::NotFound && !target.run_id.is_empty()
 }
 
 async fn search_packs(

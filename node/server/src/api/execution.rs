@@ -175,9 +175,8 @@ pub(crate) async fn delete_workflow_execution(
     let namespace = api.namespace_number(&request.namespace).await?;
     let target = validate::execution(&request.namespace, request.workflow_execution.as_ref())?;
     let mutation = Mutation::DeleteWorkflowExecution(target.clone());
-    if let Err(refusal) = api.propose(Class::Drains, mutation).await {
-        archive::delete(api, namespace, &target, refusal).await?;
-    }
+    let outcome = api.propose(Class::Drains, mutation).await.map(drop);
+    archive::delete(api, namespace, &target, outcome).await?;
     Ok(wire::DeleteWorkflowExecutionResponse {})
 }
 

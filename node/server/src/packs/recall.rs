@@ -7,8 +7,8 @@ use futures::{StreamExt, TryStreamExt, stream};
 use steadfast_engine::id::RunRef;
 use steadfast_engine::{Mutation, Refusal, read};
 
-/// Limits the runs that one caller recalls at once. Each has its history in memory.
-const AT_ONCE: usize = 4;
+/// Limits the runs that a node recalls at once. Each has its history in memory.
+pub(super) const AT_ONCE: usize = 4;
 
 /// Recalls the runs that [`Refusal::Moved`] names. The caller then proposes its mutation again.
 pub(crate) async fn recall(core: &Core, runs: Vec<RunRef>) -> Result<(), PackError> {
@@ -17,6 +17,7 @@ pub(crate) async fn recall(core: &Core, runs: Vec<RunRef>) -> Result<(), PackErr
 }
 
 async fn recall_run(core: &Core, run: RunRef) -> Result<(), PackError> {
+    let _place = core.packs().attached()?.recalls.acquire().await;
     let view = core.view();
     if read::run(&view, &run)?.is_none_or(|found| !found.is_moved()) {
         return Ok(());

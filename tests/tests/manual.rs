@@ -107,6 +107,8 @@ fn commands_that_cannot_run_here_have_valid_arguments() {
                 terminal.run(&format!("./{name} {arguments} --help"));
             }
             ["temporal", ..] if terminal.has_temporal() => {
+                // The command refuses `--help` after some options.
+                let command = command.split(" --").next().unwrap();
                 let help = terminal.run(&format!("{command} --help"));
                 assert!(help.contains(&format!("{command} [flags]")), "{help}");
             }

@@ -118,8 +118,9 @@ async fn a_damaged_or_missing_object_is_data_loss_for_its_runs_alone() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_store_without_the_packs_of_the_cluster_gets_no_new_one() {
+async fn a_folder_without_the_packs_of_the_cluster_gets_no_new_one() {
     let cluster = Cluster::start(sizes()).await;
+    cluster.store.set(Mode::Folder);
     cluster.run("old", 100).await;
     cluster.move_until("old").await;
     let store = &cluster.store.inner;

@@ -38,6 +38,8 @@ pub(super) enum Mode {
     /// Writes, but reports a failure. Deletes nothing.
     LosesAnswers,
     RefusesDeletions,
+    /// Works, under the URL of a folder.
+    Folder,
 }
 
 #[derive(Debug)]
@@ -63,7 +65,7 @@ impl Faulty {
         let stopped = Err(StoreError::Unavailable("stopped".into()));
         Box::pin(async move {
             match mode {
-                Mode::Works | Mode::RefusesDeletions => answer.await,
+                Mode::Works | Mode::RefusesDeletions | Mode::Folder => answer.await,
                 Mode::Stopped => stopped,
                 Mode::Hangs => std::future::pending().await,
                 Mode::LosesAnswers => answer.await.and(stopped),
@@ -74,7 +76,10 @@ impl Faulty {
 
 impl Store for Faulty {
     fn url(&self) -> &str {
-        self.inner.url()
+        match *self.mode.lock() == Mode::Folder {
+            true => "file:///packs",
+            false => self.inner.url(),
+        }
     }
 
     fn put(&self, name: &str, bytes: Bytes) -> Answer<()> {

@@ -182,6 +182,7 @@ pub(super) fn bases() -> BTreeMap<&'static str, Base> {
         ("GetWorkflowExecutionHistory", known),
         ("GetWorkflowExecutionHistoryReverse", reverse),
         ("ListActivityExecutions", paged(3, &[])),
+        ("ListArchivedWorkflowExecutions", paged(3, &[])),
         ("ListBatchOperations", paged(3, &[])),
         ("ListClusters", free(&[])),
         ("ListClosedWorkflowExecutions", paged(3, &[(4, b"")])),

@@ -136,7 +136,7 @@ struct Jobs<'a> {
     /// Objects that this office may have written, and that no mutation may have named.
     doubtful: Vec<String>,
     sweep: delete::Sweep,
-    /// The store has shown this office one of the cluster's packs.
+    /// This office has found one of the cluster's packs in the store, or written one.
     has_found_pack: bool,
 }
 

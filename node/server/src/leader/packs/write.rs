@@ -130,6 +130,7 @@ impl Jobs<'_> {
             propose(core, office, step).await?;
         }
         self.doubtful.retain(|name| *name != pack.file.object);
+        self.has_found_pack = true;
         core.packs().written.add(1);
         core.packs().packed_runs.add(draft.frames.len() as u64);
         core.packs().woken.notify_one();

@@ -54,7 +54,7 @@ async fn options(command: Vec<String>, surface: &mut Surface) {
                 Some(_) | None => {}
             }
             if let Some((_, variable)) = line.split_once("[env: ") {
-                let variable = variable.split('=').next().unwrap_or_default();
+                let variable = variable.split(['=', ']']).next().unwrap_or_default();
                 surface.insert(format!("variable {name} {variable}"));
             }
         }

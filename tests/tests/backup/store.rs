@@ -101,11 +101,13 @@ fn client(cluster: &Cluster) -> Client {
 async fn fill(cluster: &Cluster, megabytes: usize) -> Result<String, Error> {
     let (client, mut run_id) = (client(cluster), String::new());
     let long = Alphanumeric.sample_string(&mut rand::rng(), 1_400_000);
+    let mut admin = AdminServiceClient::new(connect(&cluster.addresses(1).grpc).await?);
+    // The oldest layer does not count towards a merge, so it must have none of the payloads.
+    admin.take_mark(TakeMarkRequest {}).await?;
     for left in (0..megabytes).rev() {
         let (id, input) = (format!("large-{left}"), [long[left..].into()]);
         run_id = client.start("load", &id, "nobody", &input).await?;
     }
-    let mut admin = AdminServiceClient::new(connect(&cluster.addresses(1).grpc).await?);
     admin.take_mark(TakeMarkRequest {}).await?;
     let bytes_of = |kind: &str| -> u64 {
         let mut found = files(&cluster.data_dir(1));
